@@ -29,14 +29,26 @@ them. A broker that is down keeps its replicas, and gets none.`,
 
 func newClusterDrainCommand(o *Options) *cobra.Command {
 	var flags moveFlags
+	var rack rackFlag
 	cmd := &cobra.Command{
 		Use: "drain BROKER...", Short: "Move all replicas away from brokers, running or dead",
 		Long: `Print the moves that empty brokers. With --execute, cordon the brokers, so that
 they get no new partitions, and run moves until they are empty. The replicas of
 a dead broker are copied from their leaders.`,
-		Args:    command.Named("name a broker: gregor cluster drain ID ('gregor cluster brokers' shows them)"),
-		Example: "  gregor cluster drain 4 --execute -b broker:9092",
+		Args: func(cmd *cobra.Command, args []string) error {
+			switch {
+			case rack == "":
+				return command.Named("name a broker: gregor cluster drain ID, or --rack NAME ('gregor cluster brokers' shows them)")(cmd, args)
+			case len(args) > 0:
+				return human.Usage("name either brokers or a rack")
+			}
+			return nil
+		},
+		Example: "  gregor cluster drain 4 --execute -b broker:9092\n  gregor cluster drain --rack zone-c -b broker:9092",
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if rack != "" {
+				return flags.Run(cmd, o, moves.Job{Rack: string(rack)})
+			}
 			var brokers []int32
 			for text := range strings.FieldsSeq(strings.ReplaceAll(strings.Join(args, " "), ",", " ")) {
 				id, err := parseNodeID(text, "broker")
@@ -52,6 +64,7 @@ a dead broker are copied from their leaders.`,
 		},
 	}
 	flags.Register(cmd)
+	cmd.Flags().Var(&rack, "rack", "drain all brokers of the rack with this `name`")
 	return cmd
 }
 

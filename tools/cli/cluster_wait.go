@@ -1,7 +1,9 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -14,8 +16,9 @@ import (
 
 func newClusterWaitCommand(o *Options) *cobra.Command {
 	var timeout time.Duration
+	var rack rackFlag
 	cmd := &cobra.Command{
-		Use: "wait", Short: "Wait until it is safe to stop the next node", Args: command.NoArgs,
+		Use: "wait", Short: "Wait until it is safe to stop the next node, or a rack", Args: command.NoArgs,
 		Long: `Wait until every broker and controller says that it is in sync, as on its /insyncz:
 it has all metadata, the other nodes can connect to it, all its replicas are in
 sync, and as a controller it has joined the quorum and can connect to the other
@@ -27,8 +30,12 @@ The exit code is 1 if the time runs out. Warnings name the nodes whose stop woul
 writes nevertheless, and do not change the exit code. The causes are partitions
 with one replica or with no more than min.insync.replicas, replicas on full disks,
 and fewer than three controllers. Other warnings name the brokers on which long jobs
-of queues run. In JSON these lines are in "warnings".`,
-		Example: "  gregor cluster wait --timeout 30m -b broker1:9092,broker2:9092",
+of queues run. In JSON these lines are in "warnings".
+
+With --rack, the command then checks that all nodes of that rack may stop at once.
+It exits with 1 if that would stop the quorum or the writes to a partition. Only a
+topic with one replica and min.insync.replicas=1 gets a warning instead.`,
+		Example: "  gregor cluster wait --timeout 30m -b broker1:9092,broker2:9092\n  gregor cluster wait --rack zone-a -b broker1:9092",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if _, err := command.WantsJSON(o.Output); err != nil {
 				return err
@@ -41,7 +48,7 @@ of queues run. In JSON these lines are in "warnings".`,
 			}
 			o.SkipQuorumCheck = true
 			open := func() (*kgo.Client, error) { return o.Open() }
-			found, err := cluster.Wait(cmd.Context(), open, timeout, func(missing string) {
+			found, err := cluster.Wait(cmd.Context(), open, string(rack), timeout, func(missing string) {
 				fmt.Fprintln(cmd.ErrOrStderr(), "waiting:", human.Text(missing))
 			})
 			switch {
@@ -55,9 +62,42 @@ of queues run. In JSON these lines are in "warnings".`,
 			}
 			_, err = fmt.Fprintf(cmd.OutOrStdout(), "In sync: %s, %s and %s.\n", human.Count(found.Brokers, "broker", "brokers"),
 				human.Count(found.Controllers, "controller", "controllers"), human.Count(found.Partitions, "partition", "partitions"))
+			if err == nil && found.Rack != nil {
+				_, err = fmt.Fprintf(cmd.OutOrStdout(), "Rack %s may stop: %s.\n", human.Text(found.Rack.Name), nodesOfRack(found.Rack))
+			}
 			return err
 		},
 	}
 	cmd.Flags().DurationVar(&timeout, "timeout", 10*time.Minute, "longest `time` to wait")
+	cmd.Flags().Var(&rack, "rack", "check that all nodes of the rack with this `name` may stop at once")
 	return cmd
+}
+
+func nodesOfRack(r *cluster.RackStop) string {
+	var parts []string
+	add := func(role string, nodes []int32) {
+		if len(nodes) > 0 {
+			parts = append(parts, fmt.Sprintf("%s (%s)", human.Count(len(nodes), role, role+"s"), human.Join(nodes, ", ")))
+		}
+	}
+	add("broker", r.Brokers)
+	add("controller", r.Controllers)
+	return strings.Join(parts, " and ")
+}
+
+// rackFlag is the name of a rack. It refuses an empty one, so that an unset variable of a script does not skip a check.
+type rackFlag string
+
+func (f *rackFlag) String() string { return string(*f) }
+func (f *rackFlag) Type() string   { return "string" }
+
+func (f *rackFlag) Set(name string) error {
+	switch {
+	case name == "":
+		return errors.New("name a rack ('gregor cluster brokers' shows them)")
+	case *f != "" && string(*f) != name:
+		return errors.New("name only one rack")
+	}
+	*f = rackFlag(name)
+	return nil
 }

@@ -7,9 +7,11 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/gregorbroker/gregor/tools/admin/dial"
 	"github.com/gregorbroker/gregor/tools/admin/doctor"
 	"github.com/gregorbroker/gregor/tools/cli/command"
 	"github.com/gregorbroker/gregor/tools/human"
@@ -18,12 +20,14 @@ import (
 // DoctorCommand returns gregor doctor.
 func DoctorCommand() *cobra.Command {
 	var o Options
+	var timeout time.Duration
 	cmd := &cobra.Command{
 		Use: "doctor", Short: "Find out why clients cannot use a cluster", Args: command.NoArgs,
 		Long: `doctor connects as a client would, visits every address that the brokers advertise,
 and looks at controllers, brokers and partitions. It prints one line for each
 problem, with its fix, and ends with exit code 1 if there is one. The effects of a
-broker that is down are indented below it.
+broker or a rack that is down are indented below it. If the brokers have racks, doctor
+says whether the cluster survives the loss of any one.
 It finds wrong addresses, ports, passwords and certificates; certificates that expire soon;
 controllers, brokers and replicas that are missing; full and failed disks; moves that cannot
 end and forgotten throttles; transactions and dead letters that wait; streams groups that are not
@@ -38,25 +42,26 @@ docs/reference/doctor.md lists all states.
 Run it where the clients run, because they may see other names and networks.`,
 		Example: `  gregor doctor -b broker:9092
   gregor doctor -b broker:9093 --command-config client.properties -o json`,
-		RunE: func(cmd *cobra.Command, _ []string) error { return runDoctor(cmd, &o) },
+		RunE: func(cmd *cobra.Command, _ []string) error { return runDoctor(cmd, &o, timeout) },
 	}
 	o.Register(cmd)
 	o.RegisterRegistry()
+	cmd.Flags().DurationVar(&timeout, "timeout", 5*time.Minute, "longest `time` for the checks; doctor then prints what it has found, and fails")
 	return cmd
 }
 
-func runDoctor(cmd *cobra.Command, o *Options) error {
+func runDoctor(cmd *cobra.Command, o *Options, timeout time.Duration) error {
 	if _, err := command.WantsJSON(o.Output); err != nil {
 		return err
+	}
+	if timeout <= 0 {
+		return human.Usage("--timeout must be more than 0, such as 1m")
 	}
 	c, err := o.Connection()
 	if err != nil {
 		return err
 	}
-	bar := command.NewProgress(os.Stderr, "visiting brokers")
-	r := doctor.Examine(cmd.Context(), c.Dialer, c.Brokers, func(known int) { bar.SetTotal(int64(known)); bar.Add(1) })
-	r.NamedRegistry(cmd.Context(), c)
-	bar.End()
+	r := examineWithin(cmd.Context(), c, timeout)
 	if cmd.Context().Err() != nil {
 		return context.Cause(cmd.Context()) // the findings would blame the cluster
 	}
@@ -74,6 +79,12 @@ func runDoctor(cmd *cobra.Command, o *Options) error {
 	} else {
 		_, err = fmt.Fprint(cmd.OutOrStdout(), r.String())
 	}
+	if len(r.Findings)+len(r.Failed) == 0 && !o.JSON() {
+		fmt.Fprintln(cmd.OutOrStdout(), doctorSummary(r))
+	}
+	if r.Survival != "" && !o.JSON() {
+		fmt.Fprintln(cmd.OutOrStdout(), r.Survival)
+	}
 	switch {
 	case err != nil:
 		return err
@@ -81,10 +92,27 @@ func runDoctor(cmd *cobra.Command, o *Options) error {
 		return errors.Join(append(distinctFirstLines(r.Failed), errors.New("something is wrong; the lines above say how to fix it"))...)
 	case len(r.Failed) > 0:
 		return errors.Join(distinctFirstLines(r.Failed)...)
-	case !o.JSON():
-		fmt.Fprintln(cmd.OutOrStdout(), doctorSummary(r))
 	}
 	return nil
+}
+
+func examineWithin(ctx context.Context, c dial.Connection, timeout time.Duration) *doctor.Report {
+	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("the time limit of %v has passed; raise --timeout", timeout))
+	defer cancel()
+	// A broker that hangs must leave time for the checks, but a distant one needs some seconds for TLS and the login.
+	const leastDialTime = 3 * time.Second
+	d := new(*c.Dialer)
+	d.Timeout = min(d.Timeout, max(timeout/4, leastDialTime))
+	bar := command.NewProgress(os.Stderr, "checking")
+	defer bar.End()
+	r := doctor.Examine(ctx, d, c.Brokers, func(steps int) {
+		bar.SetTotal(int64(steps))
+		bar.Add(1)
+	})
+	if ctx.Err() == nil {
+		r.NamedRegistry(ctx, c)
+	}
+	return r
 }
 
 func doctorSummary(r *doctor.Report) string {

@@ -21,8 +21,8 @@ func newLogDirCordonCommand(o *Options, cordons bool) *cobra.Command {
 		Long:    short + ": the named ones, or all of the broker.\nIt changes the broker's cordoned.log.dirs, and moves no replica.",
 		Example: "  gregor logdir " + verb + " /mnt/disk2/gregor --broker 3 -b broker:9092",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if !cmd.Flags().Changed("broker") {
-				return human.Usage("name the broker with --broker ('gregor logdir list' shows them)")
+			if cmd.Flags().Changed("broker") == (c.Rack != "") {
+				return human.Usage("name the broker with --broker ('gregor logdir list' shows them), or else a rack with --rack")
 			}
 			c.Dirs, c.DryRun = args, command.DryRun(cmd)
 			return Show(cmd, o, destructive(cmd, o, "", c.Run), func(t io.Writer, dirs []logdir.Dir) {
@@ -34,5 +34,6 @@ func newLogDirCordonCommand(o *Options, cordons bool) *cobra.Command {
 		},
 	}
 	cmd.Flags().Int32Var(&c.Broker, "broker", 0, "`id` of the broker")
+	cmd.Flags().Var((*rackFlag)(&c.Rack), "rack", "all brokers of the rack with this `name`, instead of --broker")
 	return command.Acts(cmd)
 }

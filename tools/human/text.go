@@ -72,3 +72,12 @@ func Result(dryRun bool, done string) string {
 
 // isControl also covers the characters that reverse the direction of the text after them.
 func isControl(r rune) bool { return unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r) }
+
+// Some joins values with commas, and shortens a long list.
+func Some[T any](values []T) string {
+	const shown = 10
+	if len(values) > shown {
+		return fmt.Sprintf("%s and %d more", Join(values[:shown], ", "), len(values)-shown)
+	}
+	return Join(values, ", ")
+}

@@ -94,6 +94,9 @@ func replication(c Cluster, n Node) file {
 		f = append(f, section("Replicas are spread over the racks. Consumers with client.rack read in their own rack."),
 			set("broker.rack", n.Rack),
 			set("replica.selector.class", "org.apache.kafka.common.replica.RackAwareReplicaSelector"))
+	} else if n.Rack != "" {
+		f = append(f, section("With this key, gregor doctor checks that the quorum survives the loss of a rack."),
+			set("broker.rack", n.Rack))
 	}
 	return f
 }

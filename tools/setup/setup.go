@@ -22,6 +22,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gregorbroker/gregor/controller/rackloss"
 	"github.com/gregorbroker/gregor/internal/lazyregexp"
 	"github.com/gregorbroker/gregor/protocol/configs/properties"
 	"github.com/gregorbroker/gregor/tools/human"
@@ -231,6 +232,7 @@ func (p *Plan) warnOfLayout() {
 	case controllers%2 == 0:
 		p.warn("%d controllers survive no more failures than %d", controllers, controllers-1)
 	}
+	p.warnOfRacks()
 	if former := len(p.before.Brokers()); !p.IsNew && former < min(brokers, replicas) {
 		p.warn("existing topics keep their %s: add more with gregor topic set-replicas, as docs/guide/grow.md shows",
 			human.Count(former, "replica", "replicas"))
@@ -239,4 +241,21 @@ func (p *Plan) warnOfLayout() {
 
 func (p *Plan) path(name string) string {
 	return filepath.Join(p.request.Folder, filepath.FromSlash(name))
+}
+
+// warnOfRacks names the racks that the quorum would depend on.
+func (p *Plan) warnOfRacks() {
+	var c rackloss.Cluster
+	for _, n := range p.Cluster.Brokers() {
+		c.Brokers = append(c.Brokers, rackloss.Broker{ID: int32(n.ID), Rack: n.Rack})
+	}
+	for _, n := range p.Cluster.Controllers() {
+		c.Voters = append(c.Voters, rackloss.Voter{ID: int32(n.ID), Rack: n.Rack})
+	}
+	verdict := rackloss.Judge(c)
+	for _, risk := range rackloss.Risks(verdict.Losses...) {
+		if verdict.HasRacks() && risk.Cause != rackloss.FewReplicas { // too few controllers have their own warning
+			p.warn("%s: %s", risk.Where(), risk.Problem)
+		}
+	}
 }

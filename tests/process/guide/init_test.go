@@ -16,7 +16,7 @@ exec cp "$1" "$2" "$HOME/${3%%:*}/${3#*:}"
 `
 
 var (
-	hostsOfInit = regexp.MustCompile(`--(controllers|brokers|nodes) [a-z]\S*`)
+	hostsOfInit = regexp.MustCompile(`--(controllers|brokers|nodes|racks) [a-z]\S*`)
 	hostAndPort = regexp.MustCompile(`\b[a-z]+\d+(:\d+)?\b`)
 	// initPorts are the usual ports of a node, in the order in which HOST:PORT numbers them.
 	initPorts = []string{"9092", "9093", "9094", "9404", "9080"}

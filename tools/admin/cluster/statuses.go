@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -15,6 +14,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/tools/admin/moves"
 	"github.com/gregorbroker/gregor/tools/admin/quorum"
+	"github.com/gregorbroker/gregor/tools/human"
 )
 
 // runningObserverMs is the time after its last fetch for which an observer counts as running.
@@ -109,24 +109,24 @@ func checkSharedIDs(q *quorum.State) error {
 	return nil
 }
 
-// checkStatuses returns an error for each node that does not answer or is not in sync.
-func checkStatuses(nodes []status) error {
-	var errs []error
+// checkStatuses returns a line for each reason why nodes of one role do not answer or are not in sync.
+func checkStatuses(role string, nodes []status) error {
+	var all []complaint
 	for _, n := range nodes {
-		reason := n.Unanswered + n.NotInSync
-		if reason == "" {
+		c := complaint{node: int32(n.Node), reason: n.Unanswered + n.NotInSync}
+		if c.reason == "" {
 			continue
 		}
 		// Only the other side knows why it cannot connect.
 		if i := slices.IndexFunc(nodes, func(other status) bool { return other.Unreached[n.Node] != "" }); i >= 0 {
-			reason += fmt.Sprintf(" (%s says: %s)", nodes[i].name(), nodes[i].Unreached[n.Node])
+			c.detail = fmt.Sprintf(" (%s says: %s)", nodes[i].name(), nodes[i].Unreached[n.Node])
 		} else if len(n.Unreached) > 0 {
 			first := slices.Min(slices.Collect(maps.Keys(n.Unreached)))
-			reason += fmt.Sprintf(" (it cannot connect to broker %d: %s)", first, n.Unreached[first])
+			c.detail = fmt.Sprintf(" (it cannot connect to broker %d: %s)", first, n.Unreached[first])
 		}
-		errs = append(errs, fmt.Errorf("%s: %s", n.name(), reason))
+		all = append(all, c)
 	}
-	return errors.Join(errs...)
+	return byCause(role, all)
 }
 
 // unchecked returns a line for each reason why nodes have given no status. The format gets the names and the reason.
@@ -138,7 +138,7 @@ func unchecked(nodes []status, format string) (lines []string) {
 		}
 	}
 	for _, reason := range slices.Sorted(maps.Keys(names)) {
-		lines = append(lines, fmt.Sprintf(format, strings.Join(names[reason], ", "), reason))
+		lines = append(lines, fmt.Sprintf(format, human.Some(names[reason]), reason))
 	}
 	return lines
 }

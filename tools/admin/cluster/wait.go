@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -39,12 +38,14 @@ type InSync struct {
 	Partitions  int `json:"partitions"`
 	Single      int `json:"singleReplicaPartitions"` // these are unavailable while their broker is down
 	// Warnings name the nodes whose stop would block writes or may repeat jobs, and the nodes that could not be checked completely.
-	Warnings []string `json:"warnings,omitempty"`
+	Warnings []string  `json:"warnings,omitempty"`
+	Rack     *RackStop `json:"rack,omitempty"`
 }
 
 // waiter looks at a cluster until it is in sync.
 type waiter struct {
 	open func() (*kgo.Client, error)
+	rack string      // all its nodes are to stop; "" = any one node
 	cl   *kgo.Client // nil until the cluster has answered; the bootstrap server may be the node that restarts
 	// since is the quorum at the first of the looks that found all brokers in sync. A controller that has died
 	// keeps its last offset, so each one must fetch after this moment.
@@ -61,18 +62,20 @@ func (w *waiter) close() {
 	}
 }
 
-// Wait returns when the next node may stop. It calls open until that succeeds, and report when something else is missing.
-func Wait(parent context.Context, open func() (*kgo.Client, error), timeout time.Duration, report func(missing string)) (InSync, error) {
-	w := &waiter{open: open}
+// Wait returns when the next node may stop, or all nodes of a rack unless that is "". It calls open until that succeeds,
+// and report with each new line about what is missing.
+func Wait(parent context.Context, open func() (*kgo.Client, error), rack string, timeout time.Duration, report func(missing string)) (InSync, error) {
+	w := &waiter{open: open, rack: rack}
 	defer w.close()
 	ctx, cancel := context.WithTimeout(parent, timeout)
 	defer cancel()
 	var missing error
-	said, saidAt := "", time.Now()
+	var said []string
+	saidAt := time.Now()
 	for {
 		wasNew := w.isNew
 		found, err := w.look(ctx)
-		if err == nil || moves.IsPermanent(err) {
+		if _, isRefused := errors.AsType[refusal](err); err == nil || isRefused || moves.IsPermanent(err) {
 			return found, err
 		}
 		if ctx.Err() == nil && !errors.Is(err, context.DeadlineExceeded) {
@@ -80,9 +83,13 @@ func Wait(parent context.Context, open func() (*kgo.Client, error), timeout time
 		} else if missing == nil || wasNew {
 			missing = w.silent
 		}
-		if text := strings.ReplaceAll(missing.Error(), "\n", "; "); text != said && !w.isNew && time.Since(saidAt) >= waitLine {
-			report(text)
-			said, saidAt = text, time.Now()
+		if lines := strings.Split(missing.Error(), "\n"); !slices.Equal(lines, said) && !w.isNew && time.Since(saidAt) >= waitLine {
+			for _, line := range lines {
+				if !slices.Contains(said, line) {
+					report(line)
+				}
+			}
+			said, saidAt = lines, time.Now()
 		}
 		if admin.Pause(ctx, w.pause) != nil {
 			if parent.Err() != nil {
@@ -121,7 +128,7 @@ func (w *waiter) look(ctx context.Context) (found InSync, err error) {
 	if err := ctx.Err(); err != nil {
 		return found, err
 	}
-	failed = errors.Join(failed, checkStatuses(brokers))
+	failed = errors.Join(failed, checkStatuses("broker", brokers))
 	w.silent = errors.Join(errors.New("the brokers answer, but the active controller does not"), failed)
 	asking, cancel := context.WithTimeout(ctx, probeTimeout) // a broker holds the request while it reaches no controller
 	defer cancel()
@@ -143,17 +150,35 @@ func (w *waiter) look(ctx context.Context) (found InSync, err error) {
 	found.Controllers, err = checkVoters(since, now)
 	w.silent = cmp.Or(err, errors.New("a controller has not said whether it is in sync"))
 	controllers := controllerStatuses(ctx, s, now, brokers)
-	if failed = checkStatuses(controllers); failed != nil {
+	if failed = checkStatuses("controller", controllers); failed != nil {
 		w.pause = relayPoll
 	}
 	if err = errors.Join(err, failed, checkSharedIDs(now)); err != nil {
 		return found, err
 	}
-	found.Warnings, err = blockingStops(ctx, s, state, now)
+	if found.Rack, found.Warnings, err = w.checkStop(ctx, s, state, now, brokers); err != nil {
+		return found, err
+	}
 	found.Warnings = append(found.Warnings, longJobWarnings(ctx, s)...)
 	found.Warnings = append(found.Warnings, unchecked(slices.Concat(brokers, controllers),
 		"only the metadata was checked for %s, and not whether the other nodes can connect: %s")...)
-	return found, err
+	return found, nil
+}
+
+// checkStop finds out what the stop would block in a cluster that is in sync.
+func (w *waiter) checkStop(ctx context.Context, s *moves.Session, p *placement, q *quorum.State, brokers []status) (*RackStop, []string, error) {
+	if err := p.readLimits(ctx, s); err != nil {
+		return nil, nil, err
+	}
+	if w.rack == "" {
+		return nil, append(blockingStops(p, q), p.rackWarnings()...), nil
+	}
+	w.pause = relayPoll
+	voters, err := readVoters(ctx, s, p, q, brokers)
+	if err != nil {
+		return nil, nil, err
+	}
+	return p.checkRackStop(w.rack, voters)
 }
 
 // openSession is moves.Open, but it does not wait for a broker that hangs: the client sends each attempt to another broker.
@@ -184,22 +209,36 @@ func openSession(ctx context.Context, cl *kgo.Client) (*moves.Session, error) {
 func probeBrokers(ctx context.Context, s *moves.Session) (hanging, failed error) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	late, failed := moves.EachBroker(s, s.Live(), func(_ int32, broker kmsg.Requestor) (bool, error) {
-		_, err := moves.ReadTopics(ctx, broker, []string{})
+	errs, _ := moves.EachBroker(s, s.Live(), func(_ int32, broker kmsg.Requestor) (result, _ error) {
+		_, err := admin.Versions(ctx, broker) // unlike Metadata, its size does not grow with the cluster
 		if err != nil && ctx.Err() != nil {
-			return true, nil
+			return errLate, nil
 		}
-		return false, err
+		return err, nil
 	})
+	var late []int32
+	var complaints []complaint
 	for _, id := range s.Live() {
-		if late[id] {
-			hanging = errors.Join(hanging, fmt.Errorf("broker %d does not answer", id))
+		switch err := errs[id]; {
+		case errors.Is(err, errLate):
+			late = append(late, id)
+		case moves.IsPermanent(err):
+			return nil, fmt.Errorf("broker %d: %w", id, err)
+		case err != nil:
+			complaints = append(complaints, complaint{node: id, reason: err.Error()})
 		}
 	}
-	return hanging, failed
+	if len(late) == 1 {
+		hanging = fmt.Errorf("broker %d does not answer", late[0])
+	} else if late != nil {
+		hanging = fmt.Errorf("%s do not answer", nameNodes("broker", late))
+	}
+	return hanging, byCause("broker", complaints)
 }
 
-func checkBrokers(ctx context.Context, s *moves.Session) (found InSync, _ *moves.State, err error) {
+var errLate = errors.New("no answer in time")
+
+func checkBrokers(ctx context.Context, s *moves.Session) (found InSync, _ *placement, err error) {
 	registry, err := moves.ReadRegistry(ctx, s)
 	if err != nil {
 		return found, nil, err
@@ -208,11 +247,7 @@ func checkBrokers(ctx context.Context, s *moves.Session) (found InSync, _ *moves
 	if err != nil {
 		return found, nil, err
 	}
-	errs := []error{state.Err()}
-	for _, id := range moves.Without(slices.Sorted(maps.Keys(registry.Racks)), state.Live) {
-		errs = append(errs, fmt.Errorf("broker %d is down (if it has ended for good, drain and unregister it; "+
-			"if it runs, its log says why it cannot join)", id))
-	}
+	errs := []error{state.Err(), checkDown(registry, state.Live)}
 	var lacking []moves.Key
 	for k, p := range state.Partitions {
 		needed := moves.Without(p.Replicas, state.Moving[k].Adding)
@@ -227,7 +262,7 @@ func checkBrokers(ctx context.Context, s *moves.Session) (found InSync, _ *moves
 		errs = append(errs, fmt.Errorf("%s replicas that are not in sync, such as %v", human.Count(len(lacking), "partition has", "partitions have"), slices.MinFunc(lacking, moves.Key.Compare)))
 	}
 	found.Brokers, found.Partitions = len(state.Live), len(state.Partitions)
-	return found, state, errors.Join(errs...)
+	return found, &placement{State: state, Registry: registry}, errors.Join(errs...)
 }
 
 // checkVoters returns the number of voters, and an error unless each has fetched all that was committed at `since`.

@@ -14,23 +14,31 @@ type Cause struct {
 	Effects []Finding
 }
 
-// ByCause puts a finding below a fenced broker if each node that it blames is fenced, or is silent as the caller knows.
+// IsOutage reports whether other findings may follow from this one.
+func (f Finding) IsOutage() bool {
+	return f.State == BrokerFenced || f.State == RackDown || f.State == RackCut
+}
+
+// ByCause puts a finding below an outage if each node that it blames is part of an outage, or is silent as the caller
+// knows. It leaves out the findings that are part of one about a rack.
 func (r *Report) ByCause(isSilent func(node int32) bool) (causes []Cause) {
-	fenced := map[int32]int{} // indexes in causes
+	outages := map[int32]int{} // indexes in causes
 	for _, f := range r.Findings {
-		if f.State == BrokerFenced {
-			fenced[r.Nodes[f][0]] = len(causes)
+		if f.IsOutage() && f.PartOf == "" {
+			for _, id := range r.Nodes[f] {
+				outages[id] = len(causes)
+			}
 			causes = append(causes, Cause{Finding: f})
 		}
 	}
-	isFenced := func(id int32) bool { _, ok := fenced[id]; return ok }
-	runs := func(id int32) bool { return !isFenced(id) && !isSilent(id) }
+	isOut := func(id int32) bool { _, ok := outages[id]; return ok }
+	runs := func(id int32) bool { return !isOut(id) && !isSilent(id) }
 	for _, f := range r.Findings {
 		nodes := r.Nodes[f]
-		switch i := slices.IndexFunc(nodes, isFenced); {
-		case f.State == BrokerFenced:
+		switch i := slices.IndexFunc(nodes, isOut); {
+		case f.IsOutage() || f.PartOf != "":
 		case i >= 0 && !slices.ContainsFunc(nodes, runs):
-			c := &causes[fenced[nodes[i]]]
+			c := &causes[outages[nodes[i]]]
 			c.Effects = append(c.Effects, f)
 		default:
 			causes = append(causes, Cause{Finding: f})
@@ -45,7 +53,8 @@ func (r *Report) String() string {
 	for _, c := range r.ByCause(func(int32) bool { return false }) {
 		fmt.Fprintln(&out, c.Finding)
 		for _, f := range c.Effects {
-			if len(r.Nodes[f]) > 1 || f.State == NoLeader || f.State == MoveStuck {
+			hasOtherBrokers := c.State == BrokerFenced && len(r.Nodes[f]) > 1
+			if hasOtherBrokers || f.State == NoLeader || f.State == MoveStuck {
 				fmt.Fprintf(&out, "  %v\n", f)
 			} else {
 				fmt.Fprintf(&out, "  %s: %s. [%s]\n", human.Text(f.Where), human.Text(f.Problem), f.State)

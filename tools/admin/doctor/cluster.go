@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -59,6 +60,7 @@ func (r *Report) controllers(ctx context.Context, first *visit, brokers []*visit
 		r.noController(err, nil)
 		return
 	}
+	r.activeController = p.LeaderID
 	var now int64 // the time of the leader's clock
 	for _, v := range p.CurrentVoters {
 		r.controllerIDs = append(r.controllerIDs, ids.NodeID(v.ReplicaID))
@@ -90,13 +92,15 @@ func (r *Report) fenced(ctx context.Context, v *visit) {
 		r.skip("fenced brokers", tooOld)
 	}
 	for _, b := range resp.Brokers {
+		address := net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
+		r.members = append(r.members, member{b.NodeID, address, *cmp.Or(b.Rack, new("")), b.IsFenced})
 		if resp.Version >= 2 {
 			v.registered = append(v.registered, b.NodeID)
 		}
 		if b.IsFenced {
 			r.addFenced(b.NodeID)
 			for _, f := range r.Findings {
-				if f.State == NoConnection && f.Where == net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))) { // a bootstrap address
+				if f.State == NoConnection && f.Where == address { // a bootstrap address
 					r.Nodes[f] = []int32{b.NodeID}
 				}
 			}
@@ -107,4 +111,5 @@ func (r *Report) fenced(ctx context.Context, v *visit) {
 func (r *Report) addFenced(id int32) {
 	r.add(BrokerFenced, fmt.Sprintf("broker %d", id), "it is fenced: it leads no partition, because it sends no heartbeats",
 		"Start it, or read its log; unregister it if it is gone for good", id)
+	r.setSubject(id)
 }

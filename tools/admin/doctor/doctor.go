@@ -9,7 +9,7 @@
 // # Adding a check
 //
 //  1. Add a [State] in this file, and its row in docs/reference/doctor.md.
-//  2. Write the check as a method of [Report], and call it in examineAt. restores.go is a short example.
+//  2. Write the check as a method of [Report], and call it in a step of examine.go. restores.go is a short example.
 //  3. Add a scenario that produces the state in a cluster to the table in states_test.go.
 //
 // Run the scenario, and the test that compares the states, the page and the scenarios. A scenario has the name
@@ -26,6 +26,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gregorbroker/gregor/controller/rackloss"
 	"github.com/gregorbroker/gregor/internal/fair"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/tools/human"
@@ -57,6 +58,9 @@ const (
 	HistoriesDiffer       State = "histories-differ"
 	BrokerFenced          State = "broker-fenced"
 	BrokerImpaired        State = "broker-impaired"
+	RackDown              State = "rack-down"
+	RackCut               State = "rack-cut"
+	RackAtRisk            State = "rack-at-risk"
 	NoLeader              State = "no-leader"
 	UnderReplicated       State = "under-replicated"
 	UnderMinISR           State = "under-min-isr"
@@ -112,6 +116,8 @@ type Finding struct {
 	Problem string `json:"problem"`
 	Cure    string `json:"cure"`
 	State   State  `json:"state"`
+	// PartOf is the Where of a finding about a rack that includes this finding.
+	PartOf string `json:"partOf,omitempty"`
 }
 
 func (f Finding) String() string {
@@ -124,6 +130,7 @@ type Report struct {
 	Cluster    string // id; empty if no broker has answered
 	Brokers    int    // number of brokers that answer at their advertised address
 	Partitions int
+	Survival   string   // says whether the cluster survives the loss of a rack; "" without racks, or if that is not known
 	Notes      []string // what is unusual, but no problem
 	Forbidden  []string // checks that the client has no permission for
 	Skipped    []string // checks that this cluster does not make possible, each with the reason
@@ -131,9 +138,14 @@ type Report struct {
 	// Nodes has the nodes that a finding blames, if it would also appear because they are down.
 	Nodes map[Finding][]int32
 
-	controllerIDs   []ids.NodeID            // the voters, and the controllers without a vote; empty if the quorum was not described
-	certificateEnds map[certificateEnd]bool // those that have a finding
-	groupCreator    *fair.Owner             // the largest creator of groups, if their table has a finding
+	subjects         map[Finding]int32 // the node that a finding is about, if an outage of its rack would explain it
+	members          []member
+	brokenLinks      [][2]int32              // pairs of brokers of which one cannot connect to the other
+	voterStates      []rackloss.Voter        // without their racks
+	activeController int32                   // -1 = not known
+	controllerIDs    []ids.NodeID            // the voters, and the controllers without a vote; empty if the quorum was not described
+	certificateEnds  map[certificateEnd]bool // those that have a finding
+	groupCreator     *fair.Owner             // the largest creator of groups, if their table has a finding
 }
 
 // IsComplete reports whether all checks were done.
@@ -155,8 +167,16 @@ func (r *Report) add(state State, where, problem, cure string, nodes ...int32) {
 	if r.Nodes == nil {
 		r.Nodes = map[Finding][]int32{}
 	}
-	f := Finding{where, problem, cure, state}
+	f := Finding{Where: where, Problem: problem, Cure: cure, State: state}
 	r.Findings, r.Nodes[f] = append(r.Findings, f), nodes
+}
+
+// setSubject records the node that the last finding is about.
+func (r *Report) setSubject(node int32) {
+	if r.subjects == nil {
+		r.subjects = map[Finding]int32{}
+	}
+	r.subjects[r.Findings[len(r.Findings)-1]] = node
 }
 
 const tooOld = "a node is too old for the request"

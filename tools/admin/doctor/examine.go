@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"net"
+	"slices"
 	"strconv"
 	"time"
 
@@ -18,100 +19,183 @@ import (
 	"github.com/gregorbroker/gregor/tools/admin/dial"
 )
 
-// Examine visits the bootstrap addresses, then the addresses that the brokers advertise, and checks
-// the cluster. After each address, it calls visited() with the number of addresses known so far.
-func Examine(ctx context.Context, d *conn.Dialer, bootstrap []string, visited func(known int)) *Report {
-	return examineAt(ctx, d, bootstrap, visited, time.Now())
+// Examine visits the bootstrap addresses, then the addresses that the brokers advertise, and checks the cluster. After
+// each step, it calls progress with the number of all steps. If ctx ends, the report has the steps that were complete.
+func Examine(ctx context.Context, d *conn.Dialer, bootstrap []string, progress func(steps int)) *Report {
+	return examineAt(ctx, d, bootstrap, progress, time.Now())
+}
+
+// examination holds what the steps pass to later ones.
+type examination struct {
+	nodeChecks
+	dialer    *conn.Dialer
+	bootstrap []string
+	now       time.Time
+
+	first     *visit // describes the cluster; nil if no bootstrap address answers
+	answering []*visit
+	search    dial.ControllerSearch
+	mirrored  map[string]bool
+	moving    moves
+}
+
+// steps are in the order in which their findings explain each other.
+var steps = []struct {
+	name        string
+	run         func(*examination, context.Context)
+	needsBroker bool // that answers at its advertised address
+}{
+	{"the given addresses", (*examination).visitBootstrap, false},
+	{"the brokers", (*examination).visitBrokers, false},
+	{"groups", (*examination).checkGroups, false},
+	{"nodes and partitions", (*examination).checkNodes, false},
+	{"racks", (*examination).rackOutages, true},
+	{racksCheck, (*examination).rackLosses, true},
+	{"topics and clients", (*examination).checkTopics, true},
+	{"moves", (*examination).checkMoves, true},
+	{"schemas, mirrors and transactions", (*examination).checkServices, true},
 }
 
 // examineAt computes the ages of certificates and transactions from the given time.
-func examineAt(ctx context.Context, d *conn.Dialer, bootstrap []string, visited func(known int), now time.Time) *Report {
-	r := &Report{certificateEnds: map[certificateEnd]bool{}}
-	var first *visit
-	controllers := controllerChecks{nodeChecks: nodeChecks{Report: r}}
-	for _, address := range bootstrap {
-		if _, _, err := net.SplitHostPort(address); err != nil {
-			r.add(NoConnection, address, "this is no address of a broker", "Write host:port")
-			continue
+func examineAt(ctx context.Context, d *conn.Dialer, bootstrap []string, progress func(steps int), now time.Time) *Report {
+	r := &Report{certificateEnds: map[certificateEnd]bool{}, activeController: -1}
+	e := &examination{nodeChecks: nodeChecks{Report: r}, dialer: d, bootstrap: bootstrap, now: now}
+	defer e.close()
+	for _, step := range steps {
+		if step.needsBroker && len(e.answering) == 0 {
+			r.skip("disks, settings, groups and transactions", "no broker answers at its advertised address")
+			break
 		}
-		v, err := connect(ctx, d, address)
-		visited(len(bootstrap))
-		switch {
-		case err != nil:
-			problem, cure := dial.Explain(ctx, d, address, err)
-			r.add(NoConnection, address, problem, cure)
-			if errors.Is(err, kerr.UnsupportedVersion) { // a controller does not serve Metadata
-				controllers.ask(ctx, d, address)
-			}
-		case first == nil:
-			first = v
-			defer v.nc.Close()
-		default:
-			v.nc.Close()
+		before := *r
+		before.Findings = slices.Clone(r.Findings)
+		step.run(e, ctx)
+		if end, ok := ctx.Deadline(); ok && !time.Now().Before(end) {
+			<-ctx.Done() // a connection may notice the deadline before the context does
+		}
+		if ctx.Err() != nil { // the step's findings would blame healthy nodes
+			err := fmt.Errorf("not checked: %s, and all later checks: %w", step.name, context.Cause(ctx))
+			before.Failed = append(before.Failed, err)
+			return &before
+		}
+		progress(len(steps))
+		if e.first == nil {
+			break
 		}
 	}
-	if first == nil {
-		controllers.report(now)
-		return r
-	}
-	r.examineCluster(ctx, d, first, func(brokers int) { visited(len(bootstrap) + brokers) }, now)
 	return r
 }
 
-// examineCluster checks the cluster that the first broker describes.
-func (r *Report) examineCluster(ctx context.Context, d *conn.Dialer, first *visit, visited func(brokers int), now time.Time) {
-	if first.metadata.ClusterID != nil {
-		r.Cluster = *first.metadata.ClusterID
-	}
-	search := findController(ctx, d, first)
-	if search.Via != "" && search.Via != first.address {
-		first, search.Silent = r.leaveCutOff(ctx, d, first, search.Via), nil
-		defer first.nc.Close()
-	}
-	answering := r.brokers(ctx, d, first, search.Silent, func() { visited(len(first.metadata.Brokers)) })
-	for _, v := range answering {
-		defer v.nc.Close()
-		r.certificate(v, now)
-		r.disks(ctx, v)
-		r.brokerHistory(ctx, fmt.Sprintf("broker %d", v.broker), v)
-	}
-	if len(answering) == 0 {
-		r.brokerHistory(ctx, first.address, first)
-	}
-	if problems, err := first.tooNewLevels(ctx); r.answered("feature levels", err) {
-		for _, problem := range problems {
-			r.add(FeatureTooNew, "cluster", problem, tooNewCure)
+func (e *examination) close() {
+	for _, v := range append(e.answering, e.first) {
+		if v != nil {
+			v.nc.Close()
 		}
 	}
-	mirrored := r.mirroredTopics(ctx, first)
-	r.queues(ctx, answering, mirrored, now)
-	r.streamsGroups(ctx, answering)
-	r.fenced(ctx, first)
-	if search.Via != "" {
-		r.quorum(ctx, d, first, answering)
+}
+
+func (e *examination) visitBootstrap(ctx context.Context) {
+	type attempt struct {
+		*visit
+		err error
 	}
-	ofNodes := nodeChecks{r, r.askNodes(ctx, answering)}
-	if search.Via == "" {
-		r.withoutQuorum(ctx, first, answering)
+	attempts := askEach(e.Report, e.bootstrap, func(r *Report, address string) (a attempt) {
+		if _, _, a.err = net.SplitHostPort(address); a.err != nil {
+			r.add(NoConnection, address, "this is no address of a broker", "Write host:port")
+		} else if a.visit, a.err = connect(ctx, e.dialer, address); a.err != nil {
+			r.noConnection(ctx, e.dialer, address, a.err)
+		}
+		return a
+	})
+	controllers := controllerChecks{nodeChecks: nodeChecks{Report: e.Report}}
+	for i, a := range attempts {
+		if errors.Is(a.err, kerr.UnsupportedVersion) { // a controller does not serve Metadata
+			controllers.ask(ctx, e.dialer, e.bootstrap[i])
+		}
+		if a.err != nil {
+			continue
+		}
+		if e.first == nil {
+			if a.metadata, a.err = admin.Metadata(ctx, a.visit, nil); a.err == nil {
+				e.first = a.visit
+				continue
+			}
+			e.noConnection(ctx, e.dialer, a.address, fmt.Errorf("%w%w", dial.ErrAccepted, a.err))
+		}
+		a.nc.Close()
 	}
-	r.impaired(ctx, answering)
-	moving := r.partitionsAndMoves(ctx, first)
-	ofNodes.run(now)
-	if len(answering) > 0 {
-		ofNodes.fewReplicas(ctx, answering, moving)
-		r.offsetsTopic(ctx, answering)
-		ofClients := clientChecks{Report: r}
-		ofClients.run(ctx, answering)
-		r.remoteStorage(ctx, answering)
-		r.slowMoves(ctx, answering, moving)
-		r.restores(ctx, answering[0])
-		r.registry(ctx, answering, r.has(NoController) || controllersRefuse(ofNodes.nodes))
-		r.throttles(ctx, answering, moving)
-		r.mirrors(ctx, avoiding(d, search.Silent), answering, mirrored)
-		r.transactions(ctx, avoiding(d, search.Silent), answering[0], now)
-	} else {
-		r.skip("disks, settings, groups and transactions", "no broker answers at its advertised address")
+	if e.first == nil {
+		controllers.report(e.now)
 	}
+}
+
+func (r *Report) noConnection(ctx context.Context, d *conn.Dialer, address string, err error) {
+	problem, cure := dial.Explain(ctx, d, address, err)
+	r.add(NoConnection, address, problem, cure)
+}
+
+func (e *examination) visitBrokers(ctx context.Context) {
+	e.Cluster = admin.ClusterOf(e.first.metadata).ID
+	e.search = findController(ctx, e.dialer, e.first)
+	if via := e.search.Via; via != "" && via != e.first.address {
+		e.first, e.search.Silent = e.leaveCutOff(ctx, e.dialer, e.first, via), nil
+	}
+	visits := askEach(e.Report, e.first.metadata.Brokers, func(r *Report, b kmsg.MetadataResponseBroker) *visit {
+		return r.visitBroker(ctx, e.dialer, e.first, b, e.search.Silent)
+	})
+	e.answering = slices.DeleteFunc(visits, func(v *visit) bool { return v == nil })
+	e.Brokers = len(e.answering)
+	for _, v := range e.answering {
+		e.certificate(v, e.now)
+	}
+	if len(e.answering) == 0 {
+		e.conflicts(e.first.address, &e.first.history)
+	}
+	if problems, err := e.first.tooNewLevels(ctx); e.answered("feature levels", err) {
+		for _, problem := range problems {
+			e.add(FeatureTooNew, "cluster", problem, tooNewCure)
+		}
+	}
+	e.fenced(ctx, e.first)
+}
+
+func (e *examination) checkGroups(ctx context.Context) {
+	e.mirrored = e.mirroredTopics(ctx, e.first)
+	e.queues(ctx, e.answering, e.mirrored, e.now)
+	e.streamsGroups(ctx, e.answering)
+}
+
+func (e *examination) checkNodes(ctx context.Context) {
+	if e.search.Via != "" {
+		e.quorum(ctx, e.dialer, e.first, e.answering)
+	}
+	e.nodes = e.askNodes(ctx, e.answering)
+	if e.search.Via == "" {
+		e.withoutQuorum(ctx, e.first, e.answering)
+	}
+	e.impaired(ctx, e.answering)
+	e.moving = e.partitionsAndMoves(ctx, e.first)
+	e.nodeChecks.run(e.now)
+}
+
+func (e *examination) checkTopics(ctx context.Context) {
+	e.fewReplicas(ctx, e.answering, e.moving)
+	e.offsetsTopic(ctx, e.answering)
+	ofClients := clientChecks{Report: e.Report}
+	ofClients.run(ctx, e.answering)
+	e.remoteStorage(ctx, e.answering)
+	e.restores(ctx, e.answering[0])
+}
+
+func (e *examination) checkMoves(ctx context.Context) {
+	e.slowMoves(ctx, e.answering, e.moving)
+	e.throttles(ctx, e.answering, e.moving)
+}
+
+func (e *examination) checkServices(ctx context.Context) {
+	d := avoiding(e.dialer, e.search.Silent)
+	e.registry(ctx, e.answering, e.has(NoController) || controllersRefuse(e.nodes))
+	e.mirrors(ctx, d, e.answering, e.mirrored)
+	e.transactions(ctx, d, e.answering[0], e.now)
 }
 
 // partitionsAndMoves checks the partitions, and returns their moves. It lists the moves before and after the
@@ -133,37 +217,39 @@ func (r *Report) partitionsAndMoves(ctx context.Context, v *visit) moves {
 	return moving
 }
 
-// brokers visits the advertised addresses, and returns the brokers that answer there. It waits only briefly for
-// the addresses that are known to be silent.
-func (r *Report) brokers(ctx context.Context, patient *conn.Dialer, first *visit, silent map[string]bool, visited func()) (answering []*visit) {
-	for _, b := range first.metadata.Brokers {
-		address := net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
-		where := fmt.Sprintf("broker %d advertises %s", b.NodeID, address)
-		d := new(*patient)
-		if silent[address] {
-			d.Timeout /= 10
-		}
-		v, err := connect(ctx, d, address)
-		visited()
-		if err != nil {
-			problem, cure := dial.Explain(ctx, d, address, err)
-			if local(b.Host) && !local(host(first.nc)) {
-				problem, cure = "clients look for this address on their own machine", "Set advertised.listeners of the broker to a name that clients can resolve"
-			} else {
-				cure += ". If the address is wrong, set advertised.listeners of the broker"
-			}
-			r.add(AdvertisedAddress, where, problem, cure)
-			continue
-		}
-		if id := v.metadata.ClusterID; id != nil && *id != r.Cluster {
-			r.add(AdvertisedAddress, where, fmt.Sprintf("a broker of another cluster answers there (%s instead of %s)", *id, r.Cluster), "Correct advertised.listeners of the broker")
-			v.nc.Close()
-			continue
-		}
-		r.tooOld(where, v.versions)
-		v.broker, r.Brokers, answering = b.NodeID, r.Brokers+1, append(answering, v)
+// visitBroker checks a broker at its advertised address, and returns nil unless it answers there. It waits only briefly
+// for an address that is known to be silent.
+func (r *Report) visitBroker(ctx context.Context, patient *conn.Dialer, first *visit, b kmsg.MetadataResponseBroker, silent map[string]bool) *visit {
+	address := net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
+	where := fmt.Sprintf("broker %d advertises %s", b.NodeID, address)
+	d := new(*patient)
+	if silent[address] {
+		d.Timeout /= 10
 	}
-	return answering
+	v, err := connect(ctx, d, address)
+	if err != nil {
+		problem, cure := dial.Explain(ctx, d, address, err)
+		if local(b.Host) && !local(host(first.nc)) {
+			problem, cure = "clients look for this address on their own machine", "Set advertised.listeners of the broker to a name that clients can resolve"
+		} else {
+			cure += ". If the address is wrong, set advertised.listeners of the broker"
+		}
+		r.add(AdvertisedAddress, where, problem, cure)
+		r.setSubject(b.NodeID)
+		return nil
+	}
+	if v.cluster != "" && first.cluster != "" && v.cluster != first.cluster {
+		problem := fmt.Sprintf("a broker of another cluster answers there (%s instead of %s)", v.cluster, first.cluster)
+		r.add(AdvertisedAddress, where, problem, "Correct advertised.listeners of the broker")
+		r.setSubject(b.NodeID)
+		v.nc.Close()
+		return nil
+	}
+	v.broker, v.metadata = b.NodeID, first.metadata
+	r.tooOld(where, v.versions)
+	r.disks(ctx, v)
+	r.conflicts(fmt.Sprint("broker ", v.broker), &v.history)
+	return v
 }
 
 // oldestFetch is a version of Fetch that only Kafka 2.1 and later releases support. Clients of Kafka 4

@@ -1,7 +1,6 @@
 package doctor
 
 import (
-	"context"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -20,15 +19,6 @@ func (r *Report) conflicts(where string, tags *kmsg.Tags) {
 			cure = records.SecondQuorumCure
 		}
 		r.add(HistoriesDiffer, where, line, cure)
-	}
-}
-
-// brokerHistory asks a broker whether it refuses the metadata of the controllers.
-func (r *Report) brokerHistory(ctx context.Context, where string, v *visit) {
-	req := kmsg.NewPtrDescribeClusterRequest()
-	extensions.ConflictsTag.Ask(&req.UnknownTags)
-	if resp, err := req.RequestWith(ctx, v); r.answered("history of the metadata", err) {
-		r.conflicts(where, &resp.UnknownTags)
 	}
 }
 

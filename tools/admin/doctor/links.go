@@ -44,6 +44,7 @@ func (r nodeChecks) links() {
 			r.add(NodeRefused, from, problem, "Compare the files of both nodes; connections that are already open may hide the problem until a restart")
 		default:
 			r.add(NodeUnreachable, from, problem, fmt.Sprintf("Check that %s runs, its listeners and advertised.listeners, and the firewalls", to), int32(l.To))
+			r.setSubject(int32(l.To))
 		}
 	}
 }

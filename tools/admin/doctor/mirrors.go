@@ -43,8 +43,8 @@ type mirrorProblem struct {
 // mirrors is a check of the copies that gregor mirror keeps. It reports a problem once, because a mirror may have
 // thousands of topics.
 func (r *Report) mirrors(ctx context.Context, d *conn.Dialer, brokers []*visit, closed map[string]bool) {
-	hasReports := func(v *visit) bool { return coordinatesReports(ctx, v) }
-	if len(closed) == 0 && !slices.ContainsFunc(brokers, hasReports) {
+	hasReports := func(_ *Report, v *visit) bool { return coordinatesReports(ctx, v) }
+	if len(closed) == 0 && !slices.Contains(askEach(r, brokers, hasReports), true) {
 		return
 	}
 	cl, err := r.client(d, brokers[0])

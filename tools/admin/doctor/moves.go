@@ -37,26 +37,36 @@ func (r *Report) moves(ctx context.Context, v *visit) moves {
 // slowMoves is a check that reports moves whose partitions grow faster than they are copied.
 func (r *Report) slowMoves(ctx context.Context, brokers []*visit, moving moves) {
 	state := mover.State{Partitions: map[mover.Key]mover.Partition{}, Moving: map[mover.Key]mover.Reassignment{}}
-	var asked []ids.TopicPartition
+	asked := map[int32][]ids.TopicPartition{} // by broker
 	for _, t := range brokers[0].metadata.Topics {
 		for _, p := range t.Partitions {
 			k := mover.Key{Topic: *t.Topic, Partition: p.Partition}
 			if added := moving[ids.TopicPartition(k)]; len(added) > 0 {
 				state.Partitions[k], state.Moving[k] = mover.Partition{Leader: p.Leader, InSync: p.ISR}, mover.Reassignment{Adding: added}
-				asked = append(asked, ids.TopicPartition(k))
+				for _, id := range slices.Concat(without(p.Replicas, added), added) {
+					asked[id] = append(asked[id], ids.TopicPartition(k))
+				}
 			}
 		}
 	}
-	if asked == nil {
+	if len(asked) == 0 {
 		return
 	}
 	look := func() map[mover.Key]mover.Progress {
 		disks := map[int32]balance.LogDirs{}
-		for _, v := range brokers {
-			if resp, err := admin.DescribeLogDirs(ctx, v, asked); err == nil { // the check of the disks reports errors
-				if dirs, err := balance.ReadLogDirs(resp); err == nil {
-					disks[v.broker] = dirs
-				}
+		answers := askEach(r, brokers, func(_ *Report, v *visit) *kmsg.DescribeLogDirsResponse {
+			if asked[v.broker] == nil {
+				return nil
+			}
+			resp, _ := admin.DescribeLogDirs(ctx, v, asked[v.broker]) // the check of the disks reports errors
+			return resp
+		})
+		for i, resp := range answers {
+			if resp == nil {
+				continue
+			}
+			if dirs, err := balance.ReadLogDirs(resp); err == nil {
+				disks[brokers[i].broker] = dirs
 			}
 		}
 		return state.Progress(disks)
@@ -100,8 +110,11 @@ func (r *Report) throttles(ctx context.Context, brokers []*visit, moving moves) 
 // throttled returns the topics that list a replica on a broker with a rate. Neither has an effect without the other.
 func (r *Report) throttled(ctx context.Context, brokers []*visit) (a affected) {
 	limited := map[string][]int32{} // by the key of topics
-	for _, v := range brokers {
-		for key, text := range r.brokerConfigs(ctx, v, "throttles", slices.Collect(maps.Keys(throttleKeys))...) {
+	rates := askEach(r, brokers, func(r *Report, v *visit) map[string]string {
+		return r.brokerConfigs(ctx, v, "throttles", slices.Collect(maps.Keys(throttleKeys))...)
+	})
+	for i, v := range brokers {
+		for key, text := range rates[i] {
 			if rate, err := strconv.ParseInt(text, 10, 64); err == nil && rate < math.MaxInt64 {
 				limited[throttleKeys[key]] = append(limited[throttleKeys[key]], v.broker)
 			}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"github.com/gregorbroker/gregor/protocol/conn"
+	"github.com/gregorbroker/gregor/tools/admin"
 	"github.com/gregorbroker/gregor/tools/admin/dial"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"net"
@@ -29,7 +30,7 @@ func findController(ctx context.Context, d *conn.Dialer, first *visit) dial.Cont
 }
 
 // leaveCutOff reports that the first broker reaches no controller, although the one at `via` does. It returns a visit
-// of that one, which has the present metadata.
+// of that one, which has the present metadata, and closes the visit that it does not return.
 func (r *Report) leaveCutOff(ctx context.Context, d *conn.Dialer, first *visit, via string) *visit {
 	r.add(BrokerImpaired, first.address, "this broker reaches no controller, but "+via+" does; its metadata may be outdated, and other replicas take its partitions",
 		"Repair the network, the names or the certificates between it and the controllers; its log has the error")
@@ -37,6 +38,11 @@ func (r *Report) leaveCutOff(ctx context.Context, d *conn.Dialer, first *visit, 
 	if !r.answered("the present metadata", err) {
 		return first
 	}
+	if v.metadata, err = admin.Metadata(ctx, v, nil); !r.answered("the present metadata", err) {
+		v.nc.Close()
+		return first
+	}
+	first.nc.Close()
 	return v
 }
 

@@ -70,6 +70,7 @@ func (r *Report) askNodes(ctx context.Context, brokers []*visit) (nodes []nodeRe
 		answers[i], _, errs[i] = extensions.GetReport.Send(ctx, brokers[i].Request, wanted)
 	})
 	var forbidding, allowing, foreign []string
+	var withoutReport []*visit
 	for i, v := range brokers {
 		name := nodeName(ids.NodeID(v.broker), true)
 		switch a := answers[i]; {
@@ -82,12 +83,15 @@ func (r *Report) askNodes(ctx context.Context, brokers []*visit) (nodes []nodeRe
 		case !r.answered(nodesCheck, errs[i]):
 		case len(a.Reports) == 0:
 			foreign = append(foreign, name)
-			nodes = append(nodes, r.describedBroker(ctx, v))
+			withoutReport = append(withoutReport, v)
 		default:
 			allowing = append(allowing, name)
 			nodes = append(nodes, a.Reports[0])
 		}
 	}
+	nodes = append(nodes, askEach(r, withoutReport, func(own *Report, v *visit) nodeReport {
+		return own.describedBroker(ctx, v, r.controllerIDs)
+	})...)
 	if len(foreign) > 0 {
 		r.skip("super users, links, other listeners and background work of "+nameList(foreign), notReported)
 	}
@@ -109,7 +113,7 @@ func (r *Report) askNodes(ctx context.Context, brokers []*visit) (nodes []nodeRe
 const notReported = "Apache Kafka and earlier releases of gregor do not report this"
 
 // describedBroker returns the part of a report that Kafka's DescribeConfigs provides.
-func (r *Report) describedBroker(ctx context.Context, v *visit) nodeReport {
+func (r *Report) describedBroker(ctx context.Context, v *visit, controllers []ids.NodeID) nodeReport {
 	keys := slices.DeleteFunc(comparedKeys(), func(key string) bool {
 		return key == superUsers || key == allowEveryone || strings.HasPrefix(key, "gregor.")
 	})
@@ -120,7 +124,7 @@ func (r *Report) describedBroker(ctx context.Context, v *visit) nodeReport {
 			settings[key] = ""
 		}
 	}
-	return nodeReport{Node: id, Broker: true, Controller: slices.Contains(r.controllerIDs, id), Settings: settings}
+	return nodeReport{Node: id, Broker: true, Controller: slices.Contains(controllers, id), Settings: settings}
 }
 
 // askControllers gets the report of each controller that is not among the known nodes from the first broker that reaches it.
@@ -183,7 +187,6 @@ func (r nodeChecks) run(now time.Time) {
 	r.bootstrapServers()
 	r.strayControllers()
 	r.compareSettings()
-	r.racks()
 	r.overrides()
 	r.duplicates()
 	r.clientState()

@@ -38,7 +38,7 @@ func (a *affected) report(r *Report, state State, problem, cure string) {
 	if total > 0 {
 		partitions := fmt.Sprintf("%s (%s)", human.Count(total, "partition", "partitions"), firstOf(slices.Sorted(maps.Keys(a.topics))))
 		brokers := slices.Sorted(maps.Keys(a.brokers))
-		r.add(state, "partitions", fmt.Sprintf(problem, partitions), cure+": "+human.Join(brokers, ", "), brokers...)
+		r.add(state, "partitions", fmt.Sprintf(problem, partitions), cure+": "+human.Some(brokers), brokers...)
 	}
 }
 
@@ -50,7 +50,7 @@ func (a *affected) catchUpCure(running []int32) string {
 	case len(a.brokers):
 		return "Start these brokers, or read their logs if they run"
 	default:
-		return "Start the brokers that are down (" + human.Join(down, ", ") + "), and wait until these have caught up"
+		return "Start the brokers that are down (" + human.Some(down) + "), and wait until these have caught up"
 	}
 }
 
@@ -74,13 +74,14 @@ func (r *Report) partitions(ctx context.Context, v *visit, adding moves) {
 	for _, b := range v.metadata.Brokers {
 		running = append(running, b.NodeID)
 	}
+	known := slices.Concat(v.registered, running)
 	for _, t := range v.metadata.Topics {
 		for _, p := range t.Partitions {
 			r.Partitions++
 			added := adding[ids.TopicPartition{Topic: *t.Topic, Partition: p.Partition}]
 			replicas, gone := without(p.Replicas, added), []int32(nil)
 			if v.registered != nil {
-				gone = without(replicas, slices.Concat(v.registered, running))
+				gone = without(replicas, known)
 			}
 			if p.Leader < 0 {
 				leaderless.add(*t.Topic, awaited(replicas, gone, without(running, p.OfflineReplicas)))
@@ -89,6 +90,9 @@ func (r *Report) partitions(ctx context.Context, v *visit, adding moves) {
 			}
 			if p.Leader >= 0 && len(gone) > 0 {
 				removed.add(*t.Topic, gone)
+			}
+			if len(added) == 0 {
+				continue
 			}
 			if offline := without(added, without(running, p.OfflineReplicas)); len(offline) > 0 {
 				stuck.add(*t.Topic, offline)

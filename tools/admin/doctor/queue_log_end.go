@@ -21,8 +21,9 @@ func (r *Report) queuesBeyondTheLog(ctx context.Context, brokers []*visit, backl
 			continue
 		}
 		var ahead int64
-		for _, v := range brokers {
-			for p, end := range r.offsetsAt(ctx, v, b.topic, passed, -1) {
+		askEnds := func(r *Report, v *visit) map[int32]int64 { return r.offsetsAt(ctx, v, b.topic, passed, -1) }
+		for _, ends := range askEach(r, holdersOf(b.topic, brokers), askEnds) {
+			for p, end := range ends {
 				ahead += max(0, passed[p]-end)
 			}
 		}

@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -74,15 +75,16 @@ func (r *Report) expiringJobs(ctx context.Context, brokers []*visit, backlogs []
 		r.jobsBeyondRetention(b, own[byAge])
 		ms, _ := strconv.ParseFloat(own[byAge], 64)
 		bytes, _ := strconv.ParseFloat(own[bySize], 64)
-		key, before := "", now.UnixMilli()-int64(ms*retentionUsed)
-		for _, v := range brokers {
+		before := now.UnixMilli() - int64(ms*retentionUsed)
+		reached := askEach(r, holdersOf(b.topic, brokers), func(r *Report, v *visit) (key string) {
 			if ms > 0 && before > 0 && r.hasOlderJobs(ctx, v, b, stats[b.group], before) {
 				key = byAge
 			} else if bytes > 0 && r.backlogBytes(ctx, v, b) > bytes*retentionUsed {
 				key = bySize
 			}
-		}
-		if key != "" {
+			return key
+		})
+		if key := cmp.Or(reached...); key != "" {
 			r.add(JobsExpire, "share group "+b.group, fmt.Sprintf("its unfinished jobs in %s have used over %.0f%% of %s=%s, and will be deleted without a dead letter", b.topic, 100*retentionUsed, key, own[key]),
 				fmt.Sprintf("Add members, or raise the limit with 'gregor config set topic %s %s=…'", b.topic, key))
 		}

@@ -30,25 +30,34 @@ const discardedReported = time.Hour
 func (r *Report) queues(ctx context.Context, brokers []*visit, mirrored map[string]bool, now time.Time) {
 	var groups []string
 	var backlogs []backlog
-	for _, v := range brokers {
+	type coordinated struct {
+		groups   []string
+		backlogs []backlog
+	}
+	byCoordinator := askEach(r, brokers, func(r *Report, v *visit) (own coordinated) {
 		states, err := group.OfType(ctx, v, "share")
-		own := slices.Sorted(maps.Keys(states))
 		r.answered("dead letters", err)
-		groups = append(groups, own...)
-		for part := range slices.Chunk(own, admin.TagsPerRequest) {
-			backlogs = append(backlogs, r.backlogs(ctx, v, part)...)
+		own.groups = slices.Sorted(maps.Keys(states))
+		for part := range slices.Chunk(own.groups, admin.TagsPerRequest) {
+			own.backlogs = append(own.backlogs, r.backlogs(ctx, v, part)...)
 		}
+		return own
+	})
+	for _, own := range byCoordinator {
+		groups = append(groups, own.groups...)
+		backlogs = append(backlogs, own.backlogs...)
 	}
 	if len(groups) == 0 {
 		return
 	}
-	byGroup := map[string][]extensions.ShareStats{}
-	for _, v := range brokers {
+	byLeader := askEach(r, brokers, func(r *Report, v *visit) []extensions.ShareStats {
 		stats, err := share.AskStats(ctx, v, groups)
 		r.answered("dead letters", err)
-		for _, s := range stats {
-			byGroup[s.Group] = append(byGroup[s.Group], s)
-		}
+		return stats
+	})
+	byGroup := map[string][]extensions.ShareStats{}
+	for _, s := range slices.Concat(byLeader...) {
+		byGroup[s.Group] = append(byGroup[s.Group], s)
 	}
 	for _, group := range slices.Sorted(maps.Keys(byGroup)) {
 		r.deadLetters(group, byGroup[group])

@@ -68,7 +68,7 @@ func (r *Report) registryHealth(health map[int32]extensions.RegistryHealth) {
 		}
 	}
 	for _, f := range found {
-		r.add(f.State, "the schema registry of broker "+human.Join(having[f], ", "), f.Problem, f.Cure)
+		r.add(f.State, "the schema registry of broker "+human.Some(having[f]), f.Problem, f.Cure)
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/tools/admin/tiered"
 	"github.com/gregorbroker/gregor/tools/human"
@@ -54,11 +55,16 @@ func (r *Report) remoteStorage(ctx context.Context, brokers []*visit) {
 		return
 	}
 	byStore, kept := map[string][]string{}, map[string]string{}
-	for _, v := range brokers {
+	stores := askEach(r, brokers, func(r *Report, v *visit) (none extensions.StoreStats) {
 		if own := byBroker[v.broker]; own != nil && !r.answered(remoteCheck, r.tieredReplicas(ctx, v, own, configs)) {
-			continue
+			return none
 		}
-		if s, err := tiered.StoreOf(ctx, v); r.answered(remoteCheck, err) && s.Store != "" {
+		s, err := tiered.StoreOf(ctx, v)
+		r.answered(remoteCheck, err)
+		return s
+	})
+	for i, v := range brokers {
+		if s := stores[i]; s.Store != "" {
 			byStore[s.Store] = append(byStore[s.Store], fmt.Sprint(v.broker))
 			for _, t := range s.Kept {
 				kept[t.ID] = t.Topic

@@ -110,25 +110,6 @@ func (r nodeChecks) compareSettings() {
 	}
 }
 
-// racks notes that the brokers have too few racks for their replicas, as after a file was copied.
-func (r nodeChecks) racks() {
-	var racks groups[string]
-	for _, n := range r.nodes {
-		if rack := n.Settings[prop.BrokerRack.Name()]; n.Broker && rack != "" {
-			racks.add(rack, nameOf(n))
-		}
-	}
-	if len(racks.keys) >= min(highest(r.nodes, prop.DefaultReplicationFactor), advisedReplicas) {
-		return
-	}
-	for _, rack := range racks.keys {
-		if sharing := racks.names[rack]; len(sharing) > 1 {
-			r.note(nameList(sharing), "they share broker.rack="+rack+", and there are fewer racks than replicas",
-				"Use one rack per replica, so that the loss of a rack does not stop writes")
-		}
-	}
-}
-
 // compare names the nodes whose value differs from the most frequent one.
 func (r nodeChecks) compare(c comparison, subject string, valueOf func(nodeReport) (string, bool)) {
 	var all groups[string]

@@ -48,6 +48,7 @@ var scenarios = map[string]struct {
 	"offsets":      {tooFewBrokers, []State{NoOffsetsTopic}},
 	"transactions": {transactionsBlock, []State{TransactionStuck, TransactionHanging}},
 	"markers":      {markersWait, []State{TransactionStuck, NodeUnreachable}},
+	"racks":        {racksFail, []State{RackAtRisk, RackCut, RackDown, BrokerFenced}},
 	"links":        {linkFails, []State{BrokerImpaired, NodeUnreachable}},
 	"client state": {groupsPileUp, []State{ClientStateGrows, ClientStateFull}},
 	"replies":      {repliesPileUp, []State{RepliesUnread}},

@@ -31,8 +31,9 @@ const (
 // streamsGroups is a check that reports streams groups that are not ready, and those that need standbys.
 func (r *Report) streamsGroups(ctx context.Context, brokers []*visit) {
 	var notReady, unprotected []*group.StreamsGroup
-	for _, v := range brokers {
-		for _, g := range r.describeStreams(ctx, v) {
+	describe := func(r *Report, v *visit) []*group.StreamsGroup { return r.describeStreams(ctx, v) }
+	for _, own := range askEach(r, brokers, describe) {
+		for _, g := range own {
 			if g.State == group.NotReady {
 				notReady = append(notReady, g)
 			} else if lacksStandbys(g) {
@@ -138,12 +139,15 @@ func (r *Report) changelogSizes(ctx context.Context, brokers []*visit, groups []
 		}
 	}
 	sizes := map[ids.TopicPartition]int64{}
-	for _, v := range brokers {
+	byBroker := askEach(r, brokers, func(r *Report, v *visit) []kmsg.DescribeLogDirsResponseDir {
 		resp, err := admin.DescribeLogDirs(ctx, v, changelogs)
 		if !r.answered(standbysCheck, err) {
-			continue
+			return nil
 		}
-		for _, d := range resp.Dirs { // the check of the disks reports their errors
+		return resp.Dirs
+	})
+	for _, dirs := range byBroker {
+		for _, d := range dirs { // the check of the disks reports their errors
 			for _, t := range d.Topics {
 				for _, p := range t.Partitions {
 					tp := ids.TopicPartition{Topic: t.Topic, Partition: p.Partition}

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/protocol/conn"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/tools/admin"
 	"github.com/gregorbroker/gregor/tools/admin/dial"
 )
@@ -31,11 +32,13 @@ type visit struct {
 	certificates []*x509.Certificate
 	exchange     *conn.Exchange
 	versions     *kmsg.ApiVersionsResponse
-	metadata     *kmsg.MetadataResponse
+	cluster      string                 // id
+	history      kmsg.Tags              // may have extensions.ConflictsTag
+	metadata     *kmsg.MetadataResponse // only one broker is asked for it, and the visits share the response
 }
 
-// connect opens a connection like a client, and requests the API versions and the metadata. A listener
-// with SASL answers the request for API versions before the login, but refuses the metadata request.
+// connect opens a connection like a client, and requests the API versions and the cluster's id. A listener
+// with SASL answers the request for API versions before the login, but refuses the second request.
 func connect(ctx context.Context, d *conn.Dialer, address string) (*visit, error) {
 	ctx, cancel := context.WithTimeout(ctx, d.Timeout)
 	defer cancel()
@@ -61,8 +64,19 @@ func (v *visit) introduce(ctx context.Context) error {
 	if err := kerr.ErrorForCode(v.versions.ErrorCode); err != nil {
 		return err
 	}
-	v.metadata, err = admin.Metadata(ctx, v, nil) // metadata of all topics
-	return err
+	if !admin.Serves(v.versions, kmsg.Metadata) || !admin.Serves(v.versions, kmsg.DescribeCluster) {
+		c, err := admin.Brokers(ctx, v)
+		v.cluster = c.ID
+		return err
+	}
+	req := kmsg.NewPtrDescribeClusterRequest()
+	extensions.ConflictsTag.Ask(&req.UnknownTags)
+	described, err := req.RequestWith(ctx, v)
+	if err != nil {
+		return err
+	}
+	v.cluster, v.history = described.ClusterID, described.UnknownTags
+	return nil
 }
 
 // client returns a client for a check that must find leaders or coordinators.

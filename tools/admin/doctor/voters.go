@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"github.com/gregorbroker/gregor/controller/rackloss"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -28,6 +29,7 @@ func (r *Report) voters(ctx context.Context, first *visit, brokers []*visit, res
 	working := len(slices.DeleteFunc(slices.Clone(p.CurrentVoters), isSilent))
 	reserve := quorum.DescribeReserve(working, len(p.CurrentVoters))
 	for _, v := range p.CurrentVoters {
+		r.voterStates = append(r.voterStates, rackloss.Voter{ID: v.ReplicaID, IsDown: isSilent(v)})
 		where := fmt.Sprintf("controller %d", v.ReplicaID)
 		successor := slices.IndexFunc(observers, func(o quorumReplica) bool { return o.ReplicaID == v.ReplicaID })
 		switch {
@@ -42,11 +44,17 @@ func (r *Report) voters(ctx context.Context, first *visit, brokers []*visit, res
 		observers = slices.DeleteFunc(observers, func(o quorumReplica) bool { return o.ReplicaID == v.ReplicaID })
 	}
 	known := len(r.Findings)
+	var others []int32 // each once, because a connection takes one request at a time
 	for _, o := range observers {
-		if problem := r.lacksVote(ctx, first, brokers, o.ReplicaID); problem != "" && !slices.Contains(r.controllerIDs, ids.NodeID(o.ReplicaID)) {
-			r.controllerIDs = append(r.controllerIDs, ids.NodeID(o.ReplicaID))
-			r.add(ControllerWithoutVote, fmt.Sprintf("controller %d", o.ReplicaID), problem+"; "+reserve,
-				fmt.Sprintf("Run 'gregor quorum add %d'. Stop it if it was removed on purpose", o.ReplicaID))
+		others = append(others, o.ReplicaID)
+	}
+	others = slices.Compact(slices.Sorted(slices.Values(others)))
+	problems := askEach(r, others, func(r *Report, id int32) string { return r.lacksVote(ctx, first, brokers, id) })
+	for i, id := range others {
+		if problem := problems[i]; problem != "" && !slices.Contains(r.controllerIDs, ids.NodeID(id)) {
+			r.controllerIDs = append(r.controllerIDs, ids.NodeID(id))
+			r.add(ControllerWithoutVote, fmt.Sprintf("controller %d", id), problem+"; "+reserve,
+				fmt.Sprintf("Run 'gregor quorum add %d'. Stop it if it was removed on purpose", id))
 		}
 	}
 	if len(r.Findings) == known {

@@ -14,9 +14,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregorbroker/gregor/internal/parallel"
 	"github.com/gregorbroker/gregor/internal/sleep"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/tools/admin/config"
+	"github.com/gregorbroker/gregor/tools/admin/moves"
 	"github.com/gregorbroker/gregor/tools/human"
 )
 
@@ -28,11 +30,33 @@ type Cordoning struct {
 	Cordons bool
 	DryRun  bool
 	Broker  int32
+	Rack    string   // if set, all its brokers instead of Broker
 	Dirs    []string // none: all
 }
 
-// Run returns the broker's directories in their new state.
+// Run returns the directories in their new state. In a rack, a broker that fails does not stop the others.
 func (c *Cordoning) Run(ctx context.Context, cl *kgo.Client) ([]Dir, error) {
+	if c.Rack == "" {
+		return c.runOnBroker(ctx, cl)
+	}
+	registry, err := moves.ReadRegistry(ctx, cl)
+	if err != nil {
+		return nil, err
+	}
+	brokers := registry.InRack(c.Rack)
+	if brokers == nil {
+		return nil, registry.UnknownRack(c.Rack)
+	}
+	dirs, errs := make([][]Dir, len(brokers)), make([]error, len(brokers))
+	parallel.For(len(brokers), len(brokers), func(i int) {
+		one := *c
+		one.Broker = brokers[i]
+		dirs[i], errs[i] = one.runOnBroker(ctx, cl)
+	})
+	return slices.Concat(dirs...), errors.Join(errs...)
+}
+
+func (c *Cordoning) runOnBroker(ctx context.Context, cl *kgo.Client) ([]Dir, error) {
 	dirs, err := Describe(ctx, cl, []int32{c.Broker}, nil)
 	if err != nil {
 		return nil, err

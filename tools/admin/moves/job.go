@@ -14,6 +14,7 @@ import (
 // Job is the goal of a command. The zero value balances the cluster.
 type Job struct {
 	Drain []int32 // brokers to empty
+	Rack  string  // if set, the first survey puts its brokers into Drain
 	// Topic gets this number of Replicas.
 	Topic    string
 	Replicas int
@@ -31,6 +32,11 @@ func (j *Job) concerns(topic string, replicas []int32) bool {
 // survey reads the cluster, and lets Check refuse the job.
 func (j *Job) survey(ctx context.Context, s *Session, warn func(format string, args ...any)) (*Survey, error) {
 	v, err := s.Survey(ctx, BriefRetry)
+	if err == nil && j.Rack != "" {
+		if j.Drain = v.InRack(j.Rack); j.Drain == nil {
+			return nil, v.UnknownRack(j.Rack)
+		}
+	}
 	if err == nil && j.Check != nil {
 		err = j.Check(ctx, s, v, warn)
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"github.com/gregorbroker/gregor/tools/admin"
+	"github.com/gregorbroker/gregor/tools/human"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"maps"
@@ -183,6 +184,31 @@ func ReadRegistry(ctx context.Context, r kmsg.Requestor) (Registry, error) {
 		}
 	}
 	return out, nil
+}
+
+// RackNames returns the racks of the brokers, sorted.
+func (r Registry) RackNames() []string {
+	names := slices.Compact(slices.Sorted(maps.Values(r.Racks)))
+	return slices.DeleteFunc(names, func(name string) bool { return name == "" })
+}
+
+// InRack returns the brokers of a rack, sorted.
+func (r Registry) InRack(rack string) (brokers []int32) {
+	for id, own := range r.Racks {
+		if own == rack {
+			brokers = append(brokers, id)
+		}
+	}
+	slices.Sort(brokers)
+	return brokers
+}
+
+// UnknownRack returns the error for a rack without brokers.
+func (r Registry) UnknownRack(rack string) error {
+	if names := r.RackNames(); len(names) > 0 {
+		return fmt.Errorf("no broker is in rack %q: the racks are %s", rack, human.Text(human.Some(names)))
+	}
+	return fmt.Errorf("no broker is in rack %q: set broker.rack on the brokers", rack)
 }
 
 // Without returns the brokers of a list that are not in another list.

@@ -56,7 +56,7 @@ every line that you have edited, and connects to no machine.`,
 	fl.StringSliceVar(&r.Controllers, "controllers", nil, "`hosts` that are only controllers, comma separated")
 	fl.StringSliceVar(&r.Brokers, "brokers", nil, "`hosts` that are only brokers")
 	fl.StringSliceVar(&r.Combined, "nodes", nil, "`hosts` that are broker and controller")
-	fl.StringToStringVar(&r.Racks, "racks", nil, "`host=rack` for each broker, comma separated")
+	fl.StringToStringVar(&r.Racks, "racks", nil, "`host=rack` for each broker and controller, comma separated")
 	fl.StringSliceVar(&r.DataDirs, "data", nil, "`folders` for the data of the new nodes, one per disk (default: data in the node's folder)")
 	fl.BoolVar(&r.Insecure, "insecure", false, "leave out TLS, logins and ACLs: everyone who reaches the ports may do anything")
 	fl.StringVar(&r.Certificates, "certificates", "", "`folder` with your own ca.pem, and HOST.crt and HOST.key for each node (default: a new authority)")

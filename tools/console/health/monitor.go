@@ -3,6 +3,7 @@ package health
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -108,7 +109,7 @@ func (m *Monitor) checkIfDue() (validFor time.Duration) {
 		return maxAge - age
 	}
 	last := m.known.metadata.Load()
-	s, newest := judge(m.connection.Brokers, last, m.probeAll(last))
+	s, newest := judge(m.connection.Brokers, last, m.probeInTurns(last))
 	if newest != last { // another user may know more
 		m.known.Learn(newest)
 	}
@@ -124,8 +125,24 @@ func (m *Monitor) checkIfDue() (validFor time.Duration) {
 	return maxAge
 }
 
+// probeInTurns checks only a few of the healthy addresses fully, because each such answer lists all brokers. If one of
+// these fails, it checks all.
+func (m *Monitor) probeInTurns(last *kmsg.MetadataResponse) map[string]answer {
+	const perTurn = 8
+	healthy := slices.DeleteFunc(slices.Collect(maps.Values(m.probes)), func(p *probe) bool { return !p.last.controller })
+	if len(healthy) <= perTurn {
+		return m.probeAll(last, nil)
+	}
+	slices.SortFunc(healthy, func(a, b *probe) int { return cmp.Compare(b.skipped, a.skipped) })
+	answers := m.probeAll(last, healthy[perTurn:])
+	if slices.ContainsFunc(healthy[:perTurn], func(p *probe) bool { return !answers[p.address].controller }) {
+		return m.probeAll(last, nil)
+	}
+	return answers
+}
+
 // probeAll asks all addresses at once, also those that it learns of meanwhile.
-func (m *Monitor) probeAll(last *kmsg.MetadataResponse) map[string]answer {
+func (m *Monitor) probeAll(last *kmsg.MetadataResponse, pinged []*probe) map[string]answer {
 	var mu sync.Mutex // guards the maps
 	var asking sync.WaitGroup
 	answers, unused := map[string]answer{}, m.probes
@@ -140,8 +157,12 @@ func (m *Monitor) probeAll(last *kmsg.MetadataResponse) map[string]answer {
 		p := cmp.Or(unused[address], &probe{monitor: m, address: address})
 		m.probes[address] = p
 		delete(unused, address)
+		check := p.check
+		if slices.Contains(pinged, p) {
+			check = p.ping
+		}
 		asking.Go(func() {
-			a := p.check(m.ctx, found)
+			a := check(m.ctx, found)
 			mu.Lock()
 			defer mu.Unlock()
 			answers[address] = a

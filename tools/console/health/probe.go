@@ -29,10 +29,25 @@ type probe struct {
 	mayDescribe bool            // the cluster
 	pause       time.Duration   // that a quota has demanded last
 	timedOut    atomic.Bool
+
+	last    answer // of the last full check
+	skipped int    // the number of pings since then
+}
+
+// ping repeats the last answer if the connection still works. Unlike a full check, its cost does not grow with the cluster.
+func (p *probe) ping(ctx context.Context, found func(*kmsg.MetadataResponse)) answer {
+	if _, err := p.Request(ctx, kmsg.NewPtrApiVersionsRequest()); err != nil {
+		return p.check(ctx, found)
+	}
+	p.skipped++
+	repeated := p.last
+	repeated.isRepeated = true
+	return repeated
 }
 
 // check asks for the brokers, passes them to `found`, and then asks for the controller.
-func (p *probe) check(ctx context.Context, found func(*kmsg.MetadataResponse)) answer {
+func (p *probe) check(ctx context.Context, found func(*kmsg.MetadataResponse)) (a answer) {
+	defer func() { p.last, p.skipped = a, 0 }()
 	p.timedOut.Store(false)
 	reused := p.nc != nil
 	metadata, err := p.askBrokers(ctx)

@@ -107,20 +107,26 @@ type answer struct {
 	metadata   *kmsg.MetadataResponse // nil if the address is silent
 	problem    string
 	controller bool // it reaches one
+	isRepeated bool // the address still answers, but the other fields are from an earlier check
 }
 
 // judge returns the state for the answers by address, and the newest metadata. `last` is that of the check before, or nil.
 func judge(bootstrap []string, last *kmsg.MetadataResponse, answers map[string]answer) (_ *State, newest *kmsg.MetadataResponse) {
 	newest = last
 	for _, address := range bootstrap { // they say which cluster is meant
-		newest = cmp.Or(answers[address].metadata, newest)
+		if a := answers[address]; !a.isRepeated {
+			newest = cmp.Or(a.metadata, newest)
+		}
 	}
 	var answering, current []string
 	for _, address := range slices.Sorted(maps.Keys(answers)) {
 		switch a := answers[address]; {
 		case a.metadata == nil || newest == nil || clusterOf(a.metadata) != clusterOf(newest):
 		case a.controller:
-			answering, current, newest = append(answering, address), append(current, address), a.metadata
+			answering, current = append(answering, address), append(current, address)
+			if !a.isRepeated {
+				newest = a.metadata
+			}
 		default:
 			answering = append(answering, address)
 		}

@@ -14,23 +14,21 @@ import (
 	"github.com/gregorbroker/gregor/tools/console/web"
 )
 
-// doctorTimeout is longer than that of a page, because doctor waits for each broker that hangs.
+// doctorTimeout is longer than that of a page, because doctor waits for brokers that hang.
 const doctorTimeout = 2 * time.Minute
 
 // maxFindings limits the findings on the overview.
 const maxFindings = 20
 
 func findingsPart(w http.ResponseWriter, r *web.Request) {
-	ctx, cancel := context.WithTimeout(r.Context(), doctorTimeout)
+	tooSlow := fmt.Errorf("the checks did not end within %v; run 'gregor doctor'", doctorTimeout)
+	ctx, cancel := context.WithTimeoutCause(r.Context(), doctorTimeout, tooSlow)
 	defer cancel()
 	state, c := r.Health(), r.Monitor.Connection()
 	if state.Unreachable { // doctor finds the reason only with the user's own dialer
 		c.Dialer = r.User.Connection.Dialer
 	}
 	report := doctor.Examine(ctx, c.Dialer, c.Brokers, func(int) {})
-	if ctx.Err() != nil { // the findings would blame healthy brokers
-		report = &doctor.Report{Failed: []error{fmt.Errorf("the checks did not end within %v; run 'gregor doctor'", doctorTimeout)}}
-	}
 	if state.IsWell() { // a broker may have failed during the checks
 		state = r.Health()
 	}
@@ -52,7 +50,7 @@ func byCause(report *doctor.Report, s *health.State) (g grouped) {
 		allSilent := len(nodes) > 0 && !slices.ContainsFunc(nodes, func(id int32) bool { return !s.IsSilent(id) })
 		switch {
 		case c.State == doctor.TransactionHanging && len(s.Silent) > 0: // its coordinator may be the broker that was not asked
-		case allSilent && c.State != doctor.BrokerFenced, c.State == doctor.NoController && s.NoController, c.State == doctor.NoOffsetsTopic && len(s.Silent) > 0,
+		case allSilent && !c.IsOutage(), c.State == doctor.NoController && s.NoController, c.State == doctor.NoOffsetsTopic && len(s.Silent) > 0,
 			s.Unreachable && (c.State == doctor.NoConnection || c.State == doctor.AdvertisedAddress):
 			g.ofOutage = append(g.ofOutage, c.Finding)
 		default:
@@ -79,7 +77,7 @@ func pageOf(f doctor.Finding) string {
 	switch f.State {
 	case doctor.NoLeader, doctor.UnderReplicated, doctor.UnderMinISR:
 		return web.URL(web.Topics.URL, "sort", "state")
-	case doctor.MoveStuck, doctor.ThrottleForgotten:
+	case doctor.MoveStuck, doctor.ThrottleForgotten, doctor.RackAtRisk:
 		return web.Moves.URL
 	case doctor.TransactionStuck, doctor.TransactionHanging:
 		return web.Transactions.URL

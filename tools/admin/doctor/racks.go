@@ -1,0 +1,107 @@
+package doctor
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/controller/rackloss"
+	"github.com/gregorbroker/gregor/protocol/configs/prop"
+	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/tools/admin"
+	"github.com/gregorbroker/gregor/tools/human"
+)
+
+const racksCheck = "the loss of a rack"
+
+// member is a registered broker.
+type member struct {
+	id            int32
+	address, rack string
+	isFenced      bool
+}
+
+// rackOf returns the rack of a broker or a controller, or "".
+func (e *examination) rackOf(id int32) string {
+	if i := slices.IndexFunc(e.members, func(m member) bool { return m.id == id }); i >= 0 {
+		return e.members[i].rack
+	}
+	if i := slices.IndexFunc(e.nodes, func(n nodeReport) bool { return int32(n.Node) == id }); i >= 0 {
+		return e.nodes[i].Settings[prop.BrokerRack.Name()]
+	}
+	return ""
+}
+
+// rackLosses is a check of what the loss of each rack would stop. Only a placement that could be better is a finding:
+// the numbers of racks and replicas, and a cordon, are the operator's choice.
+func (e *examination) rackLosses(ctx context.Context) {
+	c := e.layout()
+	layout := rackloss.Judge(c)
+	e.noteFewRacks(layout)
+	if !layout.HasRacks() || e.has(NoController) { // without a controller the ISRs are outdated
+		return
+	}
+	key, topics := prop.MinInsyncReplicas.Name(), admin.TopicsOf(e.first.metadata)
+	unanswered := len(e.Forbidden) + len(e.Failed)
+	settings := e.configs(ctx, e.first, racksCheck, kmsg.ConfigResourceTypeTopic, topics.Names(), key)
+	isComplete := len(e.Forbidden)+len(e.Failed) == unanswered && !e.MayLackTopics() && len(c.Voters) > 0
+	for name, values := range settings {
+		for _, p := range cmp.Or(topics[name], new(kmsg.MetadataResponseTopic)).Partitions {
+			if p.Leader >= 0 {
+				c.Partitions = append(c.Partitions,
+					rackloss.Partition{Topic: name, Replicas: p.Replicas, InSync: p.ISR, MinInSync: number(values[key])})
+			}
+		}
+	}
+	verdict := rackloss.Judge(c)
+	for _, risk := range rackloss.Risks(verdict.Losses...) {
+		switch {
+		case risk.Cause == rackloss.Single: // the summary mentions them
+		case risk.Cause == rackloss.Misplaced:
+			e.add(RackAtRisk, risk.Where(), risk.Problem, risk.Cure)
+		case e.has(RackDown, RackCut): // the healthy racks are not to blame
+		default:
+			e.note(risk.Where(), risk.Problem, risk.Cure)
+		}
+	}
+	if isComplete && !e.has(NoLeader, UnderMinISR, AdvertisedAddress, BrokerImpaired, DiskFull, RackDown, RackCut) {
+		e.Survival = human.Text(verdict.Summary())
+	}
+}
+
+// layout returns the cluster without its partitions.
+func (e *examination) layout() (c rackloss.Cluster) {
+	cordoned := map[int32]bool{}
+	for _, v := range e.answering {
+		cordoned[v.broker] = v.cordoned
+	}
+	for _, m := range e.members {
+		c.Brokers = append(c.Brokers, rackloss.Broker{ID: m.id, Rack: m.rack, Cordoned: cordoned[m.id]})
+	}
+	for _, v := range e.voterStates {
+		v.Rack = e.rackOf(v.ID)
+		c.Voters = append(c.Voters, v)
+	}
+	return c
+}
+
+// noteFewRacks names the brokers that share a rack although there are too few racks, as after a file was copied.
+func (e *examination) noteFewRacks(v rackloss.Verdict) {
+	var racks groups[string]
+	for _, l := range v.Losses {
+		for _, id := range l.Brokers {
+			racks.add(l.Rack, nodeName(ids.NodeID(id), true))
+		}
+	}
+	if len(racks.keys) >= min(highest(e.nodes, prop.DefaultReplicationFactor), advisedReplicas) {
+		return
+	}
+	for _, rack := range racks.keys {
+		if sharing := racks.names[rack]; len(sharing) > 1 {
+			e.note(nameList(sharing), "they share broker.rack="+rack+", and there are fewer racks than replicas",
+				"Use one rack per replica, so that the loss of a rack does not stop writes")
+		}
+	}
+}
