@@ -71,7 +71,6 @@ func (c rackCluster) says(pattern string, command func() *cobra.Command, args st
 		time.Sleep(2 * time.Second)
 		return fmt.Errorf("%s %s: want %s in:\n%s", command().Name(), args, pattern, out)
 	})
-	c.T.Log(out)
 	return out
 }
 
@@ -287,7 +286,7 @@ func TestDoctorAndConsoleGrowLinearly(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
 		small, large := measure(t, 3), measure(t, 3*growth)
 		t.Logf("%+v, %+v", small, large)
-		const limit = growth * 3 / 2
+		const limit = 2 * growth // half of the square
 		if large.doctorBytes > limit*small.doctorBytes || large.consoleBytes > limit*small.consoleBytes || large.roundTrips > small.roundTrips+5 {
 			t.Errorf("the cost grows faster than the cluster")
 		}

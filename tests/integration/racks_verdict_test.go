@@ -101,8 +101,11 @@ func (c rackCluster) compareLoss(model rackloss.Cluster, loss rackloss.Loss, dow
 	kill(loss.Voters)
 	ctx, cancel := context.WithTimeout(c.Ctx, 10*time.Second)
 	defer cancel()
-	change := []kadm.AlterConfig{{Name: "retention.ms", Value: new("-1")}}
-	_, err := kadm.NewClient(c.quickClient()).AlterTopicConfigs(ctx, change, "t0")
+	change := []kadm.AlterConfig{{Name: "retention.ms", Value: new(fmt.Sprint(time.Now().UnixMilli()))}}
+	results, err := kadm.NewClient(c.quickClient()).AlterTopicConfigs(ctx, change, "t0")
+	if err == nil {
+		err = results[0].Err
+	}
 	if (err != nil) != (loss.Quorum != "") {
 		c.T.Fatalf("without rack %s, a change gets %v, but the verdict is %q: %+v", loss.Rack, err, loss.Quorum, model.Voters)
 	}

@@ -15,7 +15,7 @@ import (
 var (
 	numberList = lazyregexp.New(`\d+(, \d+)+`)
 	// particulars matches the parts in which nodes with the same problem differ: an example, addresses and numbers.
-	particulars = lazyregexp.New(`, among them .*|\S+:\d+|s? ?\d+(, \d+)*`)
+	particulars = lazyregexp.New(`, among them .*|is impaired: .*|\S+:\d+|s? ?\d+(, \d+)*`)
 )
 
 // complaint says why one node is not in sync. The detail is no part of the cause.

@@ -138,7 +138,8 @@ type Report struct {
 	// Nodes has the nodes that a finding blames, if it would also appear because they are down.
 	Nodes map[Finding][]int32
 
-	subjects         map[Finding]int32 // the node that a finding is about, if an outage of its rack would explain it
+	subjects         map[Finding]int32   // the node that a finding is about, if an outage of its rack would explain it
+	senders          map[Finding][]int32 // the nodes whose connections to that node fail
 	members          []member
 	brokenLinks      [][2]int32              // pairs of brokers of which one cannot connect to the other
 	voterStates      []rackloss.Voter        // without their racks

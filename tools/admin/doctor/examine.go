@@ -58,7 +58,7 @@ var steps = []struct {
 
 // examineAt computes the ages of certificates and transactions from the given time.
 func examineAt(ctx context.Context, d *conn.Dialer, bootstrap []string, progress func(steps int), now time.Time) *Report {
-	r := &Report{certificateEnds: map[certificateEnd]bool{}, activeController: -1}
+	r := &Report{certificateEnds: map[certificateEnd]bool{}, senders: map[Finding][]int32{}, activeController: -1}
 	e := &examination{nodeChecks: nodeChecks{Report: r}, dialer: d, bootstrap: bootstrap, now: now}
 	defer e.close()
 	for _, step := range steps {

@@ -13,7 +13,7 @@ import (
 // in the same way share a finding.
 func (r nodeChecks) links() {
 	var failed groups[extensions.Link]
-	errs := map[extensions.Link]string{}
+	errs, senders := map[extensions.Link]string{}, map[extensions.Link][]int32{}
 	for _, n := range r.nodes {
 		knowsVoters := slices.ContainsFunc(n.Links, func(l extensions.Link) bool { return !l.ToBroker && l.To != ids.NoNode })
 		for _, l := range n.Links {
@@ -27,6 +27,7 @@ func (r nodeChecks) links() {
 			text := l.Error
 			l.Error, l.Bootstrap = "", false // the text may contain the client's port
 			failed.add(l, nameOf(n))
+			senders[l] = append(senders[l], int32(n.Node))
 			errs[l] = oneLine(text)
 		}
 	}
@@ -45,6 +46,7 @@ func (r nodeChecks) links() {
 		default:
 			r.add(NodeUnreachable, from, problem, fmt.Sprintf("Check that %s runs, its listeners and advertised.listeners, and the firewalls", to), int32(l.To))
 			r.setSubject(int32(l.To))
+			r.senders[r.Findings[len(r.Findings)-1]] = senders[l]
 		}
 	}
 }

@@ -211,8 +211,11 @@ func (r nodeChecks) stalledWork(isDown bool) {
 			problem := w.Problem + ": " + oneLine(w.Error)
 			if w.NeedsCluster && isDown {
 				r.note(nameOf(n), problem, "Fix the findings first")
-			} else {
-				r.add(WorkStalled, nameOf(n), problem, w.Cure)
+				continue
+			}
+			r.add(WorkStalled, nameOf(n), problem, w.Cure)
+			if w.NeedsCluster {
+				r.setSubject(int32(n.Node))
 			}
 		}
 	}

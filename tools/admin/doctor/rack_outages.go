@@ -101,7 +101,19 @@ func (e *examination) askForBrokenLinks(ctx context.Context) {
 
 // cutRacks reports the racks between which connections fail. A rack that is cut from several others has one finding.
 func (e *examination) cutRacks(racks map[string][]member) {
-	cuts := findCuts(racks, e.brokenLinks)
+	var working [][2]int32
+	for _, n := range e.nodes {
+		for _, l := range n.Links {
+			switch pair := [2]int32{int32(n.Node), int32(l.To)}; {
+			case !l.ToBroker || l.Refused:
+			case l.Error == "":
+				working = append(working, pair)
+			default:
+				e.brokenLinks = append(e.brokenLinks, pair)
+			}
+		}
+	}
+	cuts := findCuts(racks, e.brokenLinks, working)
 	names := slices.Sorted(maps.Keys(cuts))
 	slices.SortStableFunc(names, func(a, b string) int { return len(cuts[b]) - len(cuts[a]) })
 	for i, rack := range names {
@@ -116,8 +128,9 @@ func (e *examination) cutRacks(racks map[string][]member) {
 }
 
 // findCuts maps each rack to those from which it is cut: on both sides, most brokers lack a link to the other side.
+// Idle brokers use few links, so two on each side are enough if no link between the racks is known to work.
 // A broker that also lacks a link within its rack has a problem of its own, and does not count.
-func findCuts(racks map[string][]member, broken [][2]int32) map[string][]string {
+func findCuts(racks map[string][]member, broken, working [][2]int32) map[string][]string {
 	rackOf, running := map[int32]string{}, map[string]int{}
 	for rack, brokers := range racks {
 		for _, m := range brokers {
@@ -148,8 +161,14 @@ func findCuts(racks map[string][]member, broken [][2]int32) map[string][]string 
 		}
 	}
 	cuts := map[string][]string{}
-	for s, brokers := range ends {
-		if 2*len(brokers) > running[s.own] && 2*len(ends[side{s.other, s.own}]) > running[s.other] {
+	works := map[side]bool{}
+	for _, l := range working {
+		a, b := rackOf[l[0]], rackOf[l[1]]
+		works[side{a, b}], works[side{b, a}] = true, true
+	}
+	isCut := func(s side) bool { return 2*len(ends[s]) > running[s.own] || (len(ends[s]) >= 2 && !works[s]) }
+	for s := range ends {
+		if isCut(s) && isCut(side{s.other, s.own}) {
 			cuts[s.own] = append(cuts[s.own], s.other)
 		}
 	}
@@ -172,7 +191,8 @@ func (e *examination) addOutage(outage Finding, racks ...string) {
 	for i, f := range e.Findings {
 		subject, hasSubject := e.subjects[f]
 		isOfBootstrap := (f.State == NoConnection || f.State == BrokerImpaired) && slices.Contains(addresses, f.Where)
-		if isOfBootstrap || (hasSubject && slices.Contains(nodes, subject)) {
+		isFromInside := isAbsent && e.senders[f] != nil && len(without(e.senders[f], nodes)) == 0
+		if isOfBootstrap || isFromInside || (hasSubject && slices.Contains(nodes, subject)) {
 			e.Findings[i].PartOf = outage.Where
 			e.Nodes[e.Findings[i]] = e.Nodes[f]
 		}

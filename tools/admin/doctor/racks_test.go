@@ -32,8 +32,22 @@ func TestSingleBrokersAreNoCutBetweenRacks(t *testing.T) {
 		{[][2]int32{{1, 3}, {1, 4}, {1, 5}, {1, 6}}, "map[]"},
 		{[][2]int32{{2, 1}, {3, 1}, {4, 1}, {1, 3}, {2, 3}, {4, 3}}, "map[]"}, // 1 and 3 are behind firewalls
 	} {
-		if got := fmt.Sprint(findCuts(racks, test.broken)); got != test.want {
+		if got := fmt.Sprint(findCuts(racks, test.broken, nil)); got != test.want {
 			t.Errorf("%v: got %s", test, got)
 		}
+	}
+}
+
+func TestFewBrokenLinksAreACutUnlessAnotherWorks(t *testing.T) {
+	racks := map[string][]member{}
+	for id := range int32(10) {
+		racks["a"], racks["b"] = append(racks["a"], member{id: id}), append(racks["b"], member{id: 10 + id})
+	}
+	broken := [][2]int32{{1, 11}, {12, 2}}
+	if cuts := findCuts(racks, broken, nil); len(cuts) != 2 {
+		t.Error("without a working link:", cuts)
+	}
+	if cuts := findCuts(racks, broken, [][2]int32{{9, 10}}); len(cuts) != 0 {
+		t.Error("with a working link:", cuts)
 	}
 }
