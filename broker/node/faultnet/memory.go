@@ -28,7 +28,7 @@ func NewInMemory() *Network {
 
 // SetLink sets the quality of both directions between two nodes. It has an effect only in memory.
 func (n *Network) SetLink(l Link, a, b int) {
-	n.change(func() { n.links[link{a, b}], n.links[link{b, a}] = l, l })
+	n.changeFor(between(a, b), func() { n.links[link{a, b}], n.links[link{b, a}] = l, l })
 }
 
 // Stall makes the open connections between two nodes deliver nothing for d, while new connections work.

@@ -12,6 +12,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"slices"
 	"sync"
 )
 
@@ -55,7 +56,7 @@ func New() *Network {
 
 // Cut stops the traffic between node a and each of the others.
 func (n *Network) Cut(a int, others ...int) {
-	n.change(func() {
+	n.changeFor(between(a, others...), func() {
 		for _, b := range others {
 			n.cuts[link{a, b}], n.cuts[link{b, a}] = true, true
 		}
@@ -120,7 +121,17 @@ func (n *Network) Close() {
 }
 
 // change calls f, which changes cuts or hosts, and applies the result to all connections.
-func (n *Network) change(f func()) {
+func (n *Network) change(f func()) { n.changeFor(func(*memoryConn) bool { return true }, f) }
+
+// between selects both ends of the connections between node a and the others.
+func between(a int, others ...int) func(*memoryConn) bool {
+	return func(c *memoryConn) bool {
+		return c.id == a && slices.Contains(others, c.other.id) || c.other.id == a && slices.Contains(others, c.id)
+	}
+}
+
+// changeFor is like change, but wakes only some connections in memory. A large cluster has thousands of links.
+func (n *Network) changeFor(affected func(*memoryConn) bool, f func()) {
 	n.mu.Lock()
 	f()
 	var ended []*Conn
@@ -131,7 +142,7 @@ func (n *Network) change(f func()) {
 		}
 	}
 	for c := range n.ends {
-		if c.update() {
+		if affected(c) && c.update() {
 			delete(n.ends, c)
 			delete(n.ends, c.other)
 		}
