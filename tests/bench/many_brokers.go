@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor/internal/sleep"
@@ -79,7 +80,7 @@ func controllerLoad(brokers int, cut bool) func(*bench, node.Software) (figures,
 			f["heartbeats"] += float64(m.answered.Load()) / brokersWindow.Seconds()
 		}
 		if n := int(mocks[0].impaired.Load()); n != wantImpaired {
-			fail(fmt.Errorf("%d brokers are impaired, want %d", n, wantImpaired))
+			fail(fmt.Errorf("%d brokers are impaired, want %d: is the machine busy?", n, wantImpaired))
 		}
 		f["loop_pct"], err = loopPercent(nodes[0])
 		return f, errors.Join(err, context.Cause(ctx))
@@ -97,15 +98,24 @@ func startMocks(ctx context.Context, fail func(error), ctrl *node.Server, n int)
 	}
 	for i := range n {
 		m := &mockBroker{id: ids.NodeID(9000 + i)}
-		if err := m.register(ctx, ctrl.Controller()); err != nil {
+		err := m.register(ctx, ctrl.Controller())
+		for errors.Is(err, kerr.NotController) && sleep.For(ctx, mockInterval) { // it leads, but is not active yet
+			err = m.register(ctx, ctrl.Controller())
+		}
+		if err != nil {
 			return nil, err
 		}
-		go func() { fail(m.sendHeartbeats(ctx)) }()
-		go func() { fail(m.fetchMetadata(ctx, quorum.Epoch)) }()
 		mocks = append(mocks, m)
 	}
-	for ctx.Err() == nil && mocks[n-1].answered.Load() < 10 {
-		sleep.For(ctx, mockInterval)
+	for _, m := range mocks {
+		go func() { fail(m.sendHeartbeats(ctx)) }()
+		go func() { fail(m.fetchMetadata(ctx, quorum.Epoch)) }()
+		time.Sleep(mockInterval / time.Duration(n))
+	}
+	for _, m := range mocks {
+		for ctx.Err() == nil && m.answered.Load() < 10 {
+			sleep.For(ctx, mockInterval)
+		}
 	}
 	return mocks, context.Cause(ctx)
 }

@@ -1,7 +1,9 @@
 package main
 
 import (
+	"bytes"
 	"context"
+	"hash/fnv"
 	"net"
 	"net/netip"
 	"sync/atomic"
@@ -26,6 +28,7 @@ const mockInterval = 250 * time.Millisecond
 type mockBroker struct {
 	id             ids.NodeID
 	epoch          int64
+	known          uint64 // see extensions.HealthReport
 	beats, fetches *conn.Client
 	unreachable    atomic.Pointer[map[ids.NodeID]int64]
 
@@ -63,12 +66,11 @@ func (m *mockBroker) register(ctx context.Context, address string) (err error) {
 }
 
 func (m *mockBroker) sendHeartbeats(ctx context.Context) error {
-	known := new(extensions.ImpairmentList)
 	for sleep.For(ctx, mockInterval) {
 		req := kmsg.NewPtrBrokerHeartbeatRequest()
 		req.Version, req.BrokerID, req.BrokerEpoch, req.CurrentMetadataOffset = 1, int32(m.id), m.epoch, m.offset.Load()
 		report := extensions.HealthReport{IntervalMs: mockInterval.Milliseconds(), Checked: m.offset.Load()}
-		report.Known = known.Digest()
+		report.Known = m.known
 		if others := m.unreachable.Load(); others != nil {
 			report.Unreachable = *others
 		}
@@ -81,13 +83,28 @@ func (m *mockBroker) sendHeartbeats(ctx context.Context) error {
 		if err := kerr.ErrorForCode(answer.ErrorCode); err != nil {
 			return err
 		}
-		known, _ = known.ReadAnswer(&answer.UnknownTags)
-		m.impaired.Store(int64(len(known.All)))
+		m.readImpaired(&answer.UnknownTags)
 		if !answer.IsFenced {
 			m.answered.Add(1)
 		}
 	}
 	return nil
+}
+
+// readImpaired does not decode the list, because hundreds of mocks would take the controller's cores for that.
+func (m *mockBroker) readImpaired(tags *kmsg.Tags) {
+	var list []byte
+	tags.Each(func(number uint32, value []byte) {
+		if number == extensions.ImpairmentsTag.Number() {
+			list = value
+		}
+	})
+	if !bytes.Contains(list, []byte("unchanged")) {
+		digest := fnv.New64a()
+		digest.Write(list)
+		m.known = digest.Sum64()
+		m.impaired.Store(int64(bytes.Count(list, []byte("broker"))))
+	}
 }
 
 // fetchMetadata follows the log of a controller that stays in one epoch.
