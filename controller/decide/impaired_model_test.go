@@ -67,6 +67,10 @@ func (c *comparedSessions) apply(r records.Record, u SessionUpdate) {
 	c.real.Expired(c.img, c.now) // builds the members before the sessions change
 	c.real.Apply(&u, 0, ids.Offset(c.now))
 	c.model.Apply(&u, 0, ids.Offset(c.now))
+	for id := range ids.NodeID(c.size) { // a heartbeat with an old epoch meets outdated members
+		c.real.Observe(c.img, id, -1, extensions.HealthReport{Checked: 1}, c.now)
+		c.real.Answer(id)
+	}
 }
 
 func (c *comparedSessions) register(id ids.NodeID) {

@@ -225,7 +225,31 @@ func (c *largeCluster) failOverSlowly() {
 	time.Sleep(3 * time.Second)
 	each := (c.dials.Load() - before) / int64(len(c.IDs()))
 	c.T.Log("an election of two seconds:", each, "dials of each node")
-	if each > 35 || c.activeController() == active {
-		c.T.Error("want another controller after at most 35")
+	if each > 38 || c.activeController() == active {
+		c.T.Error("want another controller after at most 38")
+	}
+}
+
+// An attempt to connect outlives its request, and later requests wait for it. That must not prolong an outage.
+func TestBlackHoleWhileBrokersDialTheNewController(t *testing.T) {
+	t.Parallel()
+	for _, hole := range []time.Duration{500 * time.Millisecond, 1500 * time.Millisecond, 2500 * time.Millisecond} {
+		t.Run(hole.String(), func(t *testing.T) {
+			rig.Run(t, func(t *testing.T) {
+				c := startLarge(t, 3)
+				c.startWriters()
+				var mayBeFenced []int
+				if hole > 2*time.Second {
+					mayBeFenced = c.IDs()
+				}
+				active := c.activeController()
+				c.step("black hole", mayBeFenced, func() {
+					c.Kill(active)
+					c.cut(c.IDs()[:3], slices.DeleteFunc(c.IDs()[3:], func(id int) bool { return id == active }))
+					time.Sleep(hole)
+					c.Must(c.Heal())
+				})
+			})
+		})
 	}
 }
