@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/controller/image"
+	"github.com/gregorbroker/gregor/internal/sleep"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -26,7 +27,7 @@ func (c *Cluster) await(ctx context.Context, check func(context.Context) error) 
 			last = err
 		}
 		select {
-		case <-time.After(min(max(time.Since(began)/8, 200*time.Microsecond), 50*time.Millisecond)):
+		case <-time.After(pollPause(time.Since(began))):
 		case <-c.closed.Done():
 		case <-ctx.Done():
 			return fmt.Errorf("%v: %w", last, context.Cause(ctx))
@@ -126,7 +127,7 @@ func (c *Cluster) inSync(ctx context.Context) error {
 		if n == nil || before == nil {
 			return fmt.Errorf("node %d is starting or stopping", r.member.ID)
 		}
-		if n.Image().Provenance.Last.Offset < before.Provenance.Last.Offset {
+		if !catchesUp(ctx, n.Image, before) {
 			return fmt.Errorf("node %d lacks the newest metadata", r.member.ID)
 		}
 		if err := n.InSync(ctx); err != nil {
@@ -139,6 +140,20 @@ func (c *Cluster) inSync(ctx context.Context) error {
 		}
 	}
 	return c.confirmVoters(ctx)
+}
+
+// catchesUp waits up to a second until a node has some metadata. On a long link, a node never has the newest record.
+func catchesUp(ctx context.Context, current func() *image.Image, wanted *image.Image) bool {
+	for began := time.Now(); current().Provenance.Last.Offset < wanted.Provenance.Last.Offset; {
+		if waited := time.Since(began); waited > time.Second || !sleep.For(ctx, pollPause(waited)) {
+			return false
+		}
+	}
+	return true
+}
+
+func pollPause(waited time.Duration) time.Duration {
+	return min(max(waited/8, 200*time.Microsecond), 50*time.Millisecond)
 }
 
 // confirmVoters returns an error if a serving controller with a new disk is not a voter yet.
