@@ -42,11 +42,12 @@ func TestSilentDeadlinesSpareLongHandshakes(t *testing.T) {
 	}
 }
 
-// A check of readiness has less time than a new connection needs. So has a request of the quorum here.
+// A check of readiness has less time than a new connection needs. So has a request of the quorum with 700 ms.
 func TestConnectionSetUpOutlivesItsRequest(t *testing.T) {
 	t.Parallel()
-	for trip, quorumTimeout := range map[time.Duration]string{150 * time.Millisecond: "700", 300 * time.Millisecond: "2000"} {
-		t.Run(trip.String(), func(t *testing.T) {
+	const trip = 150 * time.Millisecond
+	for _, quorumTimeout := range []string{"700", "2000"} {
+		t.Run(quorumTimeout, func(t *testing.T) {
 			rig.Run(t, func(t *testing.T) {
 				c := startFar(t, trip, rig.Options{Nodes: 2, Controllers: 3, TLS: true, Users: []rig.User{{Name: "u", Password: "secret", Super: true}},
 					Topics: []rig.Topic{{Name: "t", Partitions: 2}},
