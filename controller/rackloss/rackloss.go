@@ -67,6 +67,8 @@ type Loss struct {
 	Brokers, Voters []int32
 	Stopped         map[Cause]Stopped
 	Quorum          Cause // "" unless the quorum would lose its majority
+
+	cordoned []string // all racks with cordoned brokers, for the cure
 }
 
 // Verdict is the result of Judge.
@@ -112,8 +114,11 @@ func Judge(c Cluster) (v Verdict) {
 	for _, p := range c.Partitions {
 		j.addPartition(p)
 	}
-	for _, rack := range slices.Sorted(maps.Keys(j.byRack)) {
+	names := slices.Sorted(maps.Keys(j.byRack))
+	cordoned := slices.DeleteFunc(slices.Clone(names), func(rack string) bool { return j.usable.sizes[rack] == j.all.sizes[rack] })
+	for _, rack := range names {
 		l := j.byRack[rack]
+		l.cordoned = cordoned
 		l.Quorum = j.quorumCause(c.Voters, l)
 		slices.Sort(l.Brokers)
 		slices.Sort(l.Voters)

@@ -97,3 +97,13 @@ func TestBalancingRepairsEachMisplacement(t *testing.T) {
 		}
 	})
 }
+
+func TestMistypedRackGetsNoPromise(t *testing.T) {
+	for _, name := range []string{"Zone-a", "zone_a", `"zone-a"`} {
+		c := layout("abc", "abc")
+		c.Brokers[0].Rack, c.Voters[0].Rack = "zone-a", name
+		if summary := Judge(c).Summary(); !strings.Contains(summary, "count as two racks") {
+			t.Error(summary)
+		}
+	}
+}

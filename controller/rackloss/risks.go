@@ -21,7 +21,7 @@ type explanation struct{ reason, cure string }
 var ofPartitions = map[Cause]explanation{
 	Misplaced: {"too many of their replicas share a rack", "Run 'gregor cluster balance --execute' while all brokers run"},
 	Cordoned: {"the brokers that could spread their replicas are cordoned",
-		"Run 'gregor logdir uncordon --rack RACK' for the drained rack, then 'gregor cluster balance --execute'"},
+		"Run 'gregor logdir uncordon --rack RACK', then 'gregor cluster balance --execute'"},
 	FewRacks: {"there are too few racks for their replicas and min.insync.replicas",
 		"Add brokers with another broker.rack, then run 'gregor cluster balance --execute'"},
 	FewReplicas: {"they have no more replicas than min.insync.replicas",
@@ -55,6 +55,9 @@ func Risks(losses ...Loss) (risks []Risk) {
 			}
 		}
 		if e := ofPartitions[cause]; racks != nil {
+			if cause == Cordoned {
+				e.cure = strings.Replace(e.cure, "RACK", strings.Join(losses[0].cordoned, "' or '--rack "), 1)
+			}
 			risks = append(risks, Risk{cause, racks, worst.describe(racks, e.reason), e.cure})
 		}
 		if e := ofQuorum[cause]; quorumRacks != nil {
@@ -93,7 +96,7 @@ func (s Stopped) describe(racks []string, reason string) string {
 	topics := slices.Sorted(maps.Keys(s.Topics))
 	text := fmt.Sprintf("%s would stop writes to %s (%s), because %s", lossOf(racks), count, firstOf(topics), reason)
 	if s.Offline > 0 {
-		text += fmt.Sprintf("; %d could not be read either", s.Offline)
+		text += fmt.Sprintf("; reads would stop in %d too", s.Offline)
 	}
 	var affected []string
 	for _, topic := range topics {
@@ -130,10 +133,16 @@ func (v Verdict) Summary() string {
 		}
 	}
 	slices.Sort(fatal)
-	anyOne := fmt.Sprintf("the loss of any one of the %d racks%s", len(v.Losses), exception)
+	var names []string
+	for _, l := range v.Losses {
+		names = append(names, l.Rack)
+	}
+	anyOne := fmt.Sprintf("the loss of any one of the %d racks (%s)%s", len(names), firstOf(names), exception)
 	switch {
 	case fatal != nil:
-		return "The cluster does not survive the loss of every rack: it needs " + Risk{Racks: slices.Compact(fatal)}.Where() + "."
+		return "The loss of one rack can stop writes: the cluster needs " + Risk{Racks: slices.Compact(fatal)}.Where() + "."
+	case v.NameDoubt() != "":
+		return "It is not certain that the cluster survives the loss of a rack: " + v.NameDoubt() + "."
 	case v.VotersWithoutRack != nil:
 		return fmt.Sprintf("The partitions survive %s, but %s.", anyOne, v.QuorumDoubt())
 	}
@@ -150,4 +159,17 @@ func (v Verdict) QuorumDoubt() string {
 		return ""
 	}
 	return "the quorum was not checked: no broker.rack is known for " + ids.NameNodes("controller", voters)
+}
+
+// NameDoubt names two racks that are probably one with a typing error, or returns "".
+func (v Verdict) NameDoubt() string {
+	plain, seen := strings.NewReplacer("_", "-", " ", "", `"`, "", "'", ""), map[string]string{}
+	for _, l := range v.Losses {
+		key := plain.Replace(strings.ToLower(l.Rack))
+		if other, found := seen[key]; found {
+			return fmt.Sprintf("%q and %q count as two racks; if they are one, correct broker.rack", other, l.Rack)
+		}
+		seen[key] = l.Rack
+	}
+	return ""
 }

@@ -26,7 +26,7 @@ import (
 	"github.com/gregorbroker/gregor/tools/setup"
 )
 
-const survivesThreeRacks = `The cluster survives the loss of any one of the 3 racks\.`
+const survivesThreeRacks = `The cluster survives the loss of any one of the 3 racks \(a, b, c\)\.`
 
 // rackCluster is a cluster with split roles whose nodes have racks.
 type rackCluster struct {
@@ -88,7 +88,7 @@ func TestRackAtRiskIsFoundAndRepaired(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
 		c := startInRacks(t, "aaabbcc", "abc")
 		c.CreateTopic("t", nil, []int32{1, 2, 3}, []int32{1, 2, 4}, []int32{1, 4, 6})
-		c.says(`^rack a: .* 2 partitions \(t\).* 1 could not be read.*\[rack-at-risk\]\n.*needs rack a.\nfailed`, cli.DoctorCommand, "")
+		c.says(`^rack a: .* 2 partitions \(t\).* reads would stop in 1.*\[rack-at-risk\]\n.*needs rack a.\nfailed`, cli.DoctorCommand, "")
 		c.awaitAtRisk("a", "placement", 2)
 		c.says(`warning: rack a: .*\nIn sync.*\nok`, cli.ClusterCommand, "wait")
 		c.says(`failed: .*do not stop rack a`, cli.ClusterCommand, "wait --rack a")
@@ -98,7 +98,7 @@ func TestRackAtRiskIsFoundAndRepaired(t *testing.T) {
 		c.awaitAtRisk("a", "placement", 0)
 
 		c.says(`(?s)uncordon --rack c.*Brokers 6, 7 are empty.*ok$`, cli.ClusterCommand, "drain --rack c --execute")
-		c.says(`(?s)Note: .* are cordoned.*does not survive.*ok$`, cli.DoctorCommand, "")
+		c.says(`(?s)Note: .* are cordoned.*--rack c.*can stop writes.*ok$`, cli.DoctorCommand, "")
 		c.says(`ok$`, cli.LogDirCommand, "uncordon --rack c")
 		c.says(`rack-at-risk`, cli.DoctorCommand, "")
 		c.says(`ok$`, cli.ConfigCommand, "set broker gregor.balance.auto.enable=true gregor.balance.auto.interval.ms=1000")
@@ -146,7 +146,7 @@ func TestRackOutageIsOneFinding(t *testing.T) {
 		fault func(rackCluster)
 		want  string
 	}{
-		"down": {func(c rackCluster) { c.Kill(c.nodes["a"]...) }, `rack a: all its 3 brokers \(1, 2, 3\) are down.*\[rack-down\]`},
+		"down": {func(c rackCluster) { c.Kill(c.nodes["a"]...) }, `rack a: its 3 brokers \(1, 2, 3\) are down.*\[rack-down\]`},
 		"isolated": {func(c rackCluster) { cut(c, c.nodes["a"], slices.Concat(c.nodes["b"], c.nodes["c"])) },
 			`rack a: .*do not reach the active controller in rack [bc].*\[rack-cut\]`},
 		"a and b": {func(c rackCluster) { cut(c, c.nodes["a"], c.nodes["b"]) }, `rack [ab]: .* rack [ab]\..*\[rack-cut\]`},
@@ -169,6 +169,23 @@ func TestRackOutageIsOneFinding(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The quorum notices a dead voter only after some seconds. Internal topics also get replicas on fenced brokers.
+func TestRackVerdictRightAfterAFailure(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		c := startInRacks(t, "abc", "abc")
+		c.says(survivesThreeRacks, cli.DoctorCommand, "")
+		c.Kill(c.controller + 2)
+		if out := c.says("rack", cli.DoctorCommand, ""); !strings.Contains(out, "racks a, b: ") || strings.Contains(out, "survive") {
+			t.Error(out)
+		}
+		c.Kill(3)
+		if out := c.says("broker-fenced", cli.DoctorCommand, ""); strings.Contains(out, string(doctor.NoOffsetsTopic)) {
+			t.Error(out)
+		}
+		c.Await(func() error { return c.Admin.FindGroupCoordinators(c.Ctx, "first").Error() })
+	})
 }
 
 // The cluster has the files of gregor init, and a producer writes all the time.

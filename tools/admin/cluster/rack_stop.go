@@ -88,6 +88,9 @@ func (p *placement) checkRackStop(rack string, voters []rackloss.Voter) (_ *Rack
 	if doubt := now.QuorumDoubt(); doubt != "" {
 		warnings = append(warnings, doubt+"; keep a majority of the controllers running")
 	}
+	if doubt := now.NameDoubt(); doubt != "" {
+		warnings = append(warnings, doubt)
+	}
 	if others := now.BrokersWithoutRack; others != nil {
 		warnings = append(warnings, "no broker.rack is set on "+nameNodes("broker", others)+"; these must keep running")
 	}
@@ -96,7 +99,7 @@ func (p *placement) checkRackStop(rack string, voters []rackloss.Voter) (_ *Rack
 
 // readVoters returns the voters with their racks. The metadata lacks the rack of a node that is only a controller, so
 // a broker relays its report. Apache Kafka gives none.
-func readVoters(ctx context.Context, s *moves.Session, p *placement, q *quorum.State, brokers []status) ([]rackloss.Voter, error) {
+func readVoters(ctx context.Context, s *moves.Session, p *placement, q *quorum.State, brokers, controllers []status) ([]rackloss.Voter, error) {
 	var voters []rackloss.Voter
 	var unknown []ids.NodeID
 	for _, r := range q.Replicas {
@@ -126,6 +129,12 @@ func readVoters(ctx context.Context, s *moves.Session, p *placement, q *quorum.S
 	})
 	if err != nil {
 		return nil, fmt.Errorf("read the settings of the nodes, which needs DESCRIBE_CONFIGS on the cluster: %w", err)
+	}
+	for _, c := range controllers { // one that has just given its status may have failed since
+		hasReport := slices.ContainsFunc(reports[via], func(n extensions.NodeReport) bool { return n.Node == c.Node })
+		if c.isKnown() && slices.Contains(unknown, c.Node) && !hasReport {
+			return nil, fmt.Errorf("%s has not named its rack", c.name())
+		}
 	}
 	for _, n := range reports[via] {
 		if n.HidesTopics {

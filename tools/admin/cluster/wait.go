@@ -156,7 +156,7 @@ func (w *waiter) look(ctx context.Context) (found InSync, err error) {
 	if err = errors.Join(err, failed, checkSharedIDs(now)); err != nil {
 		return found, err
 	}
-	if found.Rack, found.Warnings, err = w.checkStop(ctx, s, state, now, brokers); err != nil {
+	if found.Rack, found.Warnings, err = w.checkStop(ctx, s, state, now, brokers, controllers); err != nil {
 		return found, err
 	}
 	found.Warnings = append(found.Warnings, longJobWarnings(ctx, s)...)
@@ -166,7 +166,8 @@ func (w *waiter) look(ctx context.Context) (found InSync, err error) {
 }
 
 // checkStop finds out what the stop would block in a cluster that is in sync.
-func (w *waiter) checkStop(ctx context.Context, s *moves.Session, p *placement, q *quorum.State, brokers []status) (*RackStop, []string, error) {
+func (w *waiter) checkStop(ctx context.Context, s *moves.Session, p *placement, q *quorum.State,
+	brokers, controllers []status) (*RackStop, []string, error) {
 	if err := p.readLimits(ctx, s); err != nil {
 		return nil, nil, err
 	}
@@ -174,7 +175,7 @@ func (w *waiter) checkStop(ctx context.Context, s *moves.Session, p *placement, 
 		return nil, append(blockingStops(p, q), p.rackWarnings()...), nil
 	}
 	w.pause = relayPoll
-	voters, err := readVoters(ctx, s, p, q, brokers)
+	voters, err := readVoters(ctx, s, p, q, brokers, controllers)
 	if err != nil {
 		return nil, nil, err
 	}

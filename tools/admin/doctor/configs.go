@@ -45,7 +45,7 @@ func (r *Report) offsetsTopic(ctx context.Context, brokers []*visit) {
 	if slices.ContainsFunc(v.metadata.Topics, func(t kmsg.MetadataResponseTopic) bool { return *t.Topic == ids.OffsetsTopic }) {
 		return
 	}
-	usable := len(v.metadata.Brokers)
+	usable := max(len(v.metadata.Brokers), len(r.members)) // fenced brokers get replicas too
 	for _, b := range brokers {
 		if b.cordoned {
 			usable--
@@ -64,15 +64,6 @@ func (r *Report) offsetsTopic(ctx context.Context, brokers []*visit) {
 		r.answered(ids.OffsetsTopic, err)
 		return
 	}
-	var fenced []int32
-	for _, f := range r.Findings {
-		if f.State == BrokerFenced {
-			fenced = append(fenced, r.Nodes[f]...)
-		}
-	}
-	if usable+len(fenced) < needed {
-		fenced = nil // their return would not be enough
-	}
 	r.add(NoOffsetsTopic, "groups", fmt.Sprintf("%s cannot be created, so consumers in groups wait without an error: %s is %d, but only %s can take replicas",
-		ids.OffsetsTopic, key, needed, human.Count(usable, "broker", "brokers")), "Start or uncordon more brokers, or lower that key and restart", fenced...)
+		ids.OffsetsTopic, key, needed, human.Count(usable, "broker", "brokers")), "Start or uncordon more brokers, or lower that key and restart")
 }

@@ -148,7 +148,7 @@ func (e *examination) visitBrokers(ctx context.Context) {
 		e.certificate(v, e.now)
 	}
 	if len(e.answering) == 0 {
-		e.conflicts(e.first.address, &e.first.history)
+		e.addConflicts(e.first.address, e.first.conflicts)
 	}
 	if problems, err := e.first.tooNewLevels(ctx); e.answered("feature levels", err) {
 		for _, problem := range problems {
@@ -248,7 +248,7 @@ func (r *Report) visitBroker(ctx context.Context, patient *conn.Dialer, first *v
 	v.broker, v.metadata = b.NodeID, first.metadata
 	r.tooOld(where, v.versions)
 	r.disks(ctx, v)
-	r.conflicts(fmt.Sprint("broker ", v.broker), &v.history)
+	r.addConflicts(fmt.Sprint("broker ", v.broker), v.conflicts)
 	return v
 }
 

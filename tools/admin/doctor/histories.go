@@ -13,6 +13,10 @@ import (
 // conflicts reports the nodes with another history of the metadata that a response names.
 func (r *Report) conflicts(where string, tags *kmsg.Tags) {
 	lines, _ := extensions.ConflictsTag.Get(tags)
+	r.addConflicts(where, lines)
+}
+
+func (r *Report) addConflicts(where string, lines []string) {
 	for _, line := range lines {
 		cure := records.ConflictsCure
 		if strings.Contains(line, records.SecondQuorum) {

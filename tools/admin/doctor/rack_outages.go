@@ -49,7 +49,7 @@ func (e *examination) absentRack(ctx context.Context, rack string, brokers []mem
 	for _, m := range brokers {
 		numbers = append(numbers, m.id)
 	}
-	all := fmt.Sprintf("all its %d brokers (%s)", len(brokers), human.Some(numbers))
+	all := fmt.Sprintf("its %d brokers (%s)", len(brokers), human.Some(numbers))
 	f := Finding{State: RackDown, Where: "rack " + rack, Problem: all + " are down",
 		Cure: "Start them, or repair the rack's power or network; until then, stop no node of another rack"}
 	unfenced := slices.IndexFunc(e.Findings, func(f Finding) bool {

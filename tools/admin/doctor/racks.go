@@ -40,7 +40,8 @@ func (e *examination) rackLosses(ctx context.Context) {
 	c := e.layout()
 	layout := rackloss.Judge(c)
 	e.noteFewRacks(layout)
-	if !layout.HasRacks() || e.has(NoController) { // without a controller the ISRs are outdated
+	// Without a controller the ISRs are outdated. After the loss of a rack, the healthy ones are not to blame.
+	if !layout.HasRacks() || e.has(NoController, RackDown, RackCut) {
 		return
 	}
 	key, topics := prop.MinInsyncReplicas.Name(), admin.TopicsOf(e.first.metadata)
@@ -61,12 +62,11 @@ func (e *examination) rackLosses(ctx context.Context) {
 		case risk.Cause == rackloss.Single: // the summary mentions them
 		case risk.Cause == rackloss.Misplaced:
 			e.add(RackAtRisk, risk.Where(), risk.Problem, risk.Cure)
-		case e.has(RackDown, RackCut): // the healthy racks are not to blame
 		default:
 			e.note(risk.Where(), risk.Problem, risk.Cure)
 		}
 	}
-	if isComplete && !e.has(NoLeader, UnderMinISR, AdvertisedAddress, BrokerImpaired, DiskFull, RackDown, RackCut) {
+	if isComplete && !e.has(NoLeader, UnderMinISR, AdvertisedAddress, BrokerImpaired, DiskFull, NodeUnreachable, NodeRefused) {
 		e.Survival = human.Text(verdict.Summary())
 	}
 }
@@ -82,9 +82,26 @@ func (e *examination) layout() (c rackloss.Cluster) {
 	}
 	for _, v := range e.voterStates {
 		v.Rack = e.rackOf(v.ID)
+		v.IsDown = v.IsDown || e.isUnreachable(ids.NodeID(v.ID))
 		c.Voters = append(c.Voters, v)
 	}
 	return c
+}
+
+// isUnreachable reports whether all new connections to a controller have failed. The quorum notices that only later.
+func (e *examination) isUnreachable(id ids.NodeID) (failed bool) {
+	for _, n := range e.nodes {
+		for _, l := range n.Links {
+			if l.To != id || l.ToBroker {
+				continue
+			}
+			if l.Error == "" {
+				return false
+			}
+			failed = true
+		}
+	}
+	return failed
 }
 
 // noteFewRacks names the brokers that share a rack although there are too few racks, as after a file was copied.

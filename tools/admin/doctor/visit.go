@@ -33,7 +33,7 @@ type visit struct {
 	exchange     *conn.Exchange
 	versions     *kmsg.ApiVersionsResponse
 	cluster      string                 // id
-	history      kmsg.Tags              // may have extensions.ConflictsTag
+	conflicts    []string               // of its history of the metadata
 	metadata     *kmsg.MetadataResponse // only one broker is asked for it, and the visits share the response
 }
 
@@ -75,7 +75,8 @@ func (v *visit) introduce(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	v.cluster, v.history = described.ClusterID, described.UnknownTags
+	v.cluster = described.ClusterID
+	v.conflicts, _ = extensions.ConflictsTag.Get(&described.UnknownTags) // before the next response reuses the buffer
 	return nil
 }
 
