@@ -241,7 +241,7 @@ func (j *judge) quorumCause(voters []Voter, rack *Loss) Cause {
 		return OutOfSync
 	case spare == 0:
 		return FewReplicas
-	case spare*len(j.byRack) >= len(voters):
+	case len(j.byRack) >= 3: // enough for one voter in each
 		return Misplaced
 	}
 	return FewRacks

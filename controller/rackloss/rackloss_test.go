@@ -46,7 +46,7 @@ func TestCauses(t *testing.T) {
 		{"abc", "abc", Partition{"t", []int32{0, 1, 2}, []int32{0, 1}, 2}, "out-of-sync[a b]", "needs racks a, b"},
 		{"abc", "aab", Partition{}, "placement[a]", "needs rack a"},
 		{"abc", "aabbc", Partition{}, "", "The cluster survives"},
-		{"abc", "aabc", Partition{}, "racks[a]", "needs rack a"},
+		{"abc", "aabc", Partition{}, "placement[a]", "needs rack a"},
 		{"ab", "aab", Partition{}, "racks[a]", "needs rack a"},
 		{"abc", "b", Partition{}, "replicas[b]", "needs rack b"},
 		{"abc", "abC", Partition{}, "out-of-sync[a b]", "needs racks a, b"},

@@ -32,7 +32,7 @@ var ofPartitions = map[Cause]explanation{
 
 var ofQuorum = map[Cause]explanation{
 	Misplaced: {"too many controllers share a rack",
-		"Add a controller in another rack, and remove one from this rack with 'gregor quorum remove'"},
+		"Have a controller in each of three racks; then stop a surplus one of this rack, and run 'gregor quorum remove'"},
 	FewRacks:    {"there are too few racks for the controllers", "Use three or five controllers in three racks"},
 	FewReplicas: {"there are fewer than three controllers", "Use three controllers in three racks"},
 	OutOfSync:   {"a controller in another rack is down", "Start that controller"},

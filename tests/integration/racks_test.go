@@ -188,6 +188,37 @@ func TestRackVerdictRightAfterAFailure(t *testing.T) {
 	})
 }
 
+func TestRackVerdictNeedsTheLinksBetweenVoters(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		c := startInRacks(t, "abc", "abc")
+		for i := range 3 {
+			c.says(survivesThreeRacks, cli.DoctorCommand, "")
+			c.Must(c.Cut(c.controller+i, c.controller+(i+1)%3))
+			if out := c.says("failed", cli.DoctorCommand, ""); strings.Contains(out, "survive") {
+				t.Error(out)
+			}
+			c.Must(c.Heal())
+		}
+	})
+}
+
+func TestRackOfAllBootstrapServers(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		r := setup.Request{Combined: strings.Fields("a1 a2 a3 b1 b2 c1"), Racks: map[string]string{}}
+		for _, host := range r.Combined {
+			r.Racks[host] = host[:1]
+		}
+		if got := rig.Init(t, r).Connection("admin/" + setup.JavaFile).Brokers; fmt.Sprint(got) != "[a1:9092 b1:9092 c1:9092]" {
+			t.Error("init has chosen", got)
+		}
+		c := startInRacks(t, "aabc", "abc")
+		notes := doctor.Examine(c.Ctx, c.connection().Dialer, c.Addrs()[:2], func(int) {}).Notes
+		if !strings.Contains(fmt.Sprint(notes), "all its brokers are in rack a") {
+			t.Error(notes)
+		}
+	})
+}
+
 // The cluster has the files of gregor init, and a producer writes all the time.
 func TestRackRollLosesNothing(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {

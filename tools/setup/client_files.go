@@ -9,8 +9,19 @@ import (
 type login struct{ user, password string }
 
 // bootstrapServers names at most three brokers, so that the clients' files stay valid while the cluster grows.
+// The first broker of each rack comes first, so that a new client can connect while a rack is down.
 func bootstrapServers(c Cluster) line {
-	brokers := c.Brokers()
+	var brokers, others []Node
+	seen := map[string]bool{}
+	for _, n := range c.Brokers() {
+		if seen[n.Rack] {
+			others = append(others, n)
+		} else {
+			brokers = append(brokers, n)
+		}
+		seen[n.Rack] = true
+	}
+	brokers = append(brokers, others...)
 	return set("bootstrap.servers", addresses(brokers[:min(len(brokers), replicas)], ClientPort))
 }
 

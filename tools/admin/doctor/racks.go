@@ -39,9 +39,13 @@ func (e *examination) rackOf(id int32) string {
 func (e *examination) rackLosses(ctx context.Context) {
 	c := e.layout()
 	layout := rackloss.Judge(c)
-	e.noteFewRacks(layout)
+	if !layout.HasRacks() {
+		e.noteFewRacks(layout)
+		return
+	}
+	e.noteBootstrapRack()
 	// Without a controller the ISRs are outdated. After the loss of a rack, the healthy ones are not to blame.
-	if !layout.HasRacks() || e.has(NoController, RackDown, RackCut) {
+	if e.has(NoController, RackDown, RackCut) {
 		return
 	}
 	key, topics := prop.MinInsyncReplicas.Name(), admin.TopicsOf(e.first.metadata)
@@ -57,7 +61,11 @@ func (e *examination) rackLosses(ctx context.Context) {
 		}
 	}
 	verdict := rackloss.Judge(c)
-	for _, risk := range rackloss.Risks(verdict.Losses...) {
+	risks := rackloss.Risks(verdict.Losses...)
+	if len(c.Partitions) == 0 || slices.ContainsFunc(risks, func(r rackloss.Risk) bool { return r.Cause == rackloss.FewRacks }) {
+		e.noteFewRacks(layout)
+	}
+	for _, risk := range risks {
 		switch {
 		case risk.Cause == rackloss.Single: // the summary mentions them
 		case risk.Cause == rackloss.Misplaced:
@@ -68,6 +76,20 @@ func (e *examination) rackLosses(ctx context.Context) {
 	}
 	if isComplete && !e.has(NoLeader, UnderMinISR, AdvertisedAddress, BrokerImpaired, DiskFull, NodeUnreachable, NodeRefused) {
 		e.Survival = human.Text(verdict.Summary())
+	}
+}
+
+// noteBootstrapRack notes a list of addresses that are all in one rack. A single address was probably typed just for doctor.
+func (e *examination) noteBootstrapRack() {
+	rackAt := map[string]string{}
+	for _, m := range e.members {
+		rackAt[m.address] = m.rack
+	}
+	rack := rackAt[e.bootstrap[0]]
+	isElsewhere := func(address string) bool { return rackAt[address] != rack }
+	if len(e.bootstrap) > 1 && rack != "" && !slices.ContainsFunc(e.bootstrap, isElsewhere) {
+		e.note("bootstrap.servers", "all its brokers are in rack "+rack+", so a new client cannot connect while that rack is down",
+			"Name a broker of each rack")
 	}
 }
 
