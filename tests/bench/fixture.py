@@ -17,9 +17,10 @@ def first_record(nodes: int, brokers: str = "") -> None:
     began = time.perf_counter()
     with ExitStack() as stack:
         brokers = brokers or stack.enter_context(KafkaCluster(nodes)).bootstrap_servers
-        admin = AdminClient({"bootstrap.servers": brokers})
+        # The clients would log the end of the cluster.
+        admin = AdminClient({"bootstrap.servers": brokers, "log_level": 0})
         admin.create_topics([NewTopic("orders", 1, nodes)])["orders"].result()
-        producer = Producer({"bootstrap.servers": brokers, "acks": "all"})
+        producer = Producer({"bootstrap.servers": brokers, "log_level": 0, "acks": "all"})
         errors: list[KafkaError | None] = []
         producer.produce("orders", b"book", on_delivery=lambda error, _: errors.append(error))
         producer.flush(60)

@@ -7,14 +7,19 @@ const { Session } = require("./session.js");
 const CLIENTS = 0;
 
 /** @param {import("./types.js").ClusterOptions} options */
-function flagsOf({ nodes = 1, topics = [], users = {}, tls = false, properties = {}, ...others }) {
+function flagsOf({ nodes = 1, topics = [], users = {}, tls = false, properties = {}, listen = "", ...others }) {
   for (const name of Object.keys(others)) {
-    throw new TypeError(`there is no option ${name}: use nodes, topics, users, tls or properties`);
+    throw new TypeError(`there is no option ${name}: use nodes, topics, users, tls, properties or listen`);
   }
-  const names = Array.isArray(topics) ? topics : Object.entries(topics).map(([name, count]) => `${name}:${count}`);
+  const names = Array.isArray(topics)
+    ? topics
+    : Object.entries(checkObject(topics, "{ orders: 3 }")).map(([name, count]) => `${name}:${count}`);
+  checkObject(users, '{ alice: "secret" }');
+  checkObject(properties, '{ "num.partitions": 3 }');
   return [
     `--nodes=${nodes}`,
     `--tls=${tls}`,
+    `--listen=${listen}`,
     "--log-level=info",
     ...names.map((topic) => `--topic=${topic}`),
     ...Object.entries(users).map(([name, password]) => `--user=${name}:${password}`),
@@ -40,6 +45,7 @@ const startCluster = async (options = {}) => {
     },
     async createTopic(topic, topicOptions = {}) {
       const { configs = {}, ...sizes } = checkObject(topicOptions, "{ partitions: 3 }");
+      checkObject(configs, '{ "retention.ms": 1000 }');
       const strings = Object.entries(configs).map(([key, value]) => [key, String(value)]);
       await send({ ...sizes, op: "createTopic", topic, configs: Object.fromEntries(strings) });
     },
@@ -59,14 +65,15 @@ const startCluster = async (options = {}) => {
 };
 
 /**
- * A number in place of the options would silently mean the defaults.
+ * A number or a Map in place of an object would silently mean the defaults.
  * @template T
  * @param {T} options
  * @param {string} example
  */
 function checkObject(options, example) {
-  if (typeof options !== "object") {
-    throw new TypeError(`the options must be an object, such as ${example}`);
+  const kind = Object.prototype.toString.call(options);
+  if (kind !== "[object Object]") {
+    throw new TypeError(`expected a plain object such as ${example}, but got ${kind}`);
   }
   return options;
 }

@@ -14,6 +14,8 @@ export interface ClusterOptions {
   tls?: boolean;
   /** Kafka's server properties, for all nodes. */
   properties?: Settings;
+  /** A fixed address for node 1, such as `localhost:9092`. The others get the next ports. */
+  listen?: string;
 }
 
 export interface TopicOptions {

@@ -35,7 +35,8 @@ test("concurrent calls get their own answers", async (t) => {
 });
 
 test("faults", async (t) => {
-  const cluster = await start(t, { topics: ["orders"] });
+  const cluster = await start(t, { topics: ["orders"], listen: "localhost:0" });
+  assert.match(cluster.bootstrapServers, /^localhost:/);
   await cluster.stop(1);
   await assert.rejects(fetch(cluster.schemaRegistryUrl));
   await cluster.restart(1);
@@ -62,7 +63,9 @@ test("login and close", async (t) => {
 test("errors name their cause", async (t) => {
   await assert.rejects(startCluster({ properties: { misspelled: 1 } }), /misspelled/);
   await assert.rejects(startCluster({ brokers: 3 }), /no option brokers/);
-  await assert.rejects(startCluster(3), /must be an object/);
+  for (const options of [3, { topics: "ab" }, { topics: new Map() }, { users: ["a:b"] }, { properties: new Map() }]) {
+    await assert.rejects(startCluster(options), /expected a plain object/);
+  }
   const foreign = `Object.defineProperty(process, "arch", { value: "mips" });
     require("@gregorbroker/gregor").startCluster()`;
   assert.match(run("node", "-e", foreign).stderr, /no gregor for \w+-mips/);

@@ -58,7 +58,7 @@ def test_leaders_move(kafka_cluster):
 
 
 def test_lost_answer_and_retention(kafka_broker):
-    kafka_broker.create_topic("orders", configs={"retention.ms": 3_600_000, "preallocate": False})
+    kafka_broker.create_topic("orders", configs={"retention.ms": 3_600_000, "cleanup.policy": ["delete"]})
     kafka_broker.lose_answer()
     assert write(kafka_broker) == 1
     kafka_broker.advance_clock(timedelta(hours=2))
@@ -66,9 +66,11 @@ def test_lost_answer_and_retention(kafka_broker):
         until(lambda: consumer.get_watermark_offsets(TopicPartition("orders", 0)) == (2, 2))
 
 
+@pytest.mark.gregor(listen="localhost:0")
 def test_slow_registry(kafka_broker):
+    assert kafka_broker.bootstrap_servers.startswith("localhost:")
     subjects = kafka_broker.schema_registry_url + "/subjects"
-    kafka_broker.slow(1, 3600, CLIENTS)
+    kafka_broker.slow(1, timedelta(hours=1), CLIENTS)
     with pytest.raises(OSError, match="timed out"):
         urlopen(subjects, timeout=0.2)
     kafka_broker.heal()
@@ -87,6 +89,10 @@ def test_errors_name_their_cause(kafka_broker, monkeypatch):
         kafka_broker.kill(2)
     with pytest.raises(GregorError, match="misspelled"):
         KafkaCluster(properties={"misspelled": 1})
+    with pytest.raises(TypeError, match="no unit"):
+        kafka_broker.slow(1, 100)
+    with pytest.raises(TypeError, match="mappings"):
+        KafkaCluster(users=["alice:secret"])
     monkeypatch.setenv("GREGOR_BINARY", os.devnull)
     with pytest.raises(GregorError, match="Permission denied"):
         KafkaCluster()

@@ -84,18 +84,30 @@ func TestRunGivesItsCommandAClusterAndPassesItsStatusOn(t *testing.T) {
 func TestRunNamesMistakes(t *testing.T) {
 	t.Parallel()
 	for line, want := range map[string]string{
-		"--":                        "no command follows",
-		"--nodes 0 true":            "give 1 to 100",
-		"--topic orders:0 true":     "at least 1 partition",
-		"--topic a/b true":          "INVALID_TOPIC",
-		"--user alice true":         "a name and a password",
-		"--override no.such=1 true": "no.such",
-		"no-such-program":           "executable file not found",
+		"--":                          "no command follows",
+		"--nodes 0 true":              "give 1 to 100",
+		"--topic orders:0 true":       "at least 1 partition",
+		"--topic a/b true":            "INVALID_TOPIC",
+		"--user alice true":           "a name and a password",
+		"--override no.such=1 true":   "no.such",
+		"--override listeners=x true": "the option listen",
+		"--override log.dir=x true":   "the temporary folder",
+		"--override node.id=7 true":   "the option nodes",
 	} {
 		s := startShell(t, false, `"$0" run `+line)
 		if s.ExitCode() == 0 || !strings.Contains(s.Stderr.String(), want) || s.hasFiles() {
 			t.Errorf("run %s: want a failure with %q and no file, got %q", line, want, &s.Stderr)
 		}
+	}
+}
+
+func TestRunExplainsWhyItsCommandDoesNotStart(t *testing.T) {
+	t.Parallel()
+	s := startShell(t, false, `exec 2>&1; cd "$1"; echo true >script; "$0" run ./script; echo $?; chmod +x script
+		"$0" run ./script; echo $?; "$0" run ./missing; echo $?; TMPDIR=a,b "$0" run true`, t.TempDir())
+	s.AwaitLine(`executable.*\n126\n.*#!.*\n126\n.*\n127\n.*set TMPDIR`)
+	if s.AwaitExit(1); s.hasFiles() {
+		t.Error("the data is left")
 	}
 }
 

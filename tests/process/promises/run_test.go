@@ -183,13 +183,14 @@ func TestRunProtocolGoesOnAfterMistakes(t *testing.T) {
 		`{"op":"advanceClock","ms":18446744073710}`:            "out of range",
 		`{"op":"leader","topic":"orders","partition":2}`:       "0 to 1",
 		`{"op":"createTopic","topic":"orders"}`:                "exists already",
-		`{"op":"createTopic","topic":"t","replicas":2}`:        "2 replicas",
+		`{"op":"createTopic","topic":"t","replicas":2}`:        "number of nodes is 1",
 		`{"op":"createTopic","topic":"t","configs":{"x":"y"}}`: "INVALID_CONFIG",
 	} {
 		s.refuses(request, cause)
 	}
 	s.do(`{"op":"kill","node":1}`)
 	s.refuses(`{"op":"createTopic","topic":"t"}`, "nodes are down")
+	s.refuses(`{"op":"waitInSync"}`, "no majority")
 	s.do(`{"op":"restart","node":1}`)
 	s.write(s.client())
 }

@@ -46,6 +46,9 @@ func StartGuard() (*Guard, error) {
 	if err != nil {
 		return nil, err
 	}
+	if strings.Contains(folder, ",") {
+		return nil, fmt.Errorf("log.dirs cannot name %s: set %s to a folder without a comma", folder, tempVariable)
+	}
 	g := &Guard{folder: folder, environment: os.Environ()}
 	if err := g.start(); err != nil {
 		return nil, fmt.Errorf("cannot start the process that cleans up after gregor: %w", err)

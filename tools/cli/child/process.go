@@ -7,7 +7,9 @@
 package child
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"os/exec"
 	"slices"
 	"syscall"
@@ -69,7 +71,7 @@ func (g *Guard) Start(cmd *exec.Cmd, mode Mode) (*Process, error) {
 	cmd.Env = slices.Concat(g.environment, cmd.Env, []string{markOf(g.folder)})
 	members, err := startGroup(cmd, mode, markOf(g.folder))
 	if err != nil {
-		return nil, fmt.Errorf("%w; name the program and each of its arguments after --", err)
+		return nil, fmt.Errorf("%w; %s", err, fixFor(err))
 	}
 	g.watch(cmd.Process.Pid)
 	exited := make(chan struct{})
@@ -78,6 +80,18 @@ func (g *Guard) Start(cmd *exec.Cmd, mode Mode) (*Process, error) {
 		_ = cmd.Wait() // ProcessState has the result
 	}()
 	return &Process{group: members, Exited: exited, cmd: cmd}, nil
+}
+
+func fixFor(startErr error) string {
+	switch {
+	case errors.Is(startErr, syscall.ENOEXEC):
+		return "begin a script with a line such as #!/bin/sh, or use a program for this platform"
+	case errors.Is(startErr, fs.ErrPermission):
+		return "make the file executable, or name its interpreter first"
+	case errors.Is(startErr, exec.ErrDot):
+		return "write ./ before a program in this folder"
+	}
+	return "name the program and each of its arguments after --"
 }
 
 // Kill ends the command and the processes that it has left.

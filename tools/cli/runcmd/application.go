@@ -13,6 +13,9 @@ import (
 	"github.com/gregorbroker/gregor/tools/cli/command"
 )
 
+// These are the exit statuses of a shell.
+const cannotStartStatus, notFoundStatus = 126, 127
+
 // runApplication returns the exit status of the command. The cluster outlives all its processes, so that they can
 // close their clients.
 func runApplication(
@@ -33,8 +36,10 @@ func runApplication(
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
 	cmd.Env = addressesOf(c).variables()
 	p, err := guard.Start(cmd, child.Foreground)
-	if err != nil {
-		return 0, err
+	if errors.Is(err, exec.ErrNotFound) || errors.Is(err, os.ErrNotExist) {
+		return notFoundStatus, err
+	} else if err != nil {
+		return cannotStartStatus, err
 	}
 	awaitExit(p, signals)
 	p.Kill()

@@ -45,7 +45,8 @@ func Command(version string) *cobra.Command {
 		Long: `Starts a cluster with temporary data on free ports, runs the command, and passes its exit code on. The
 command gets KAFKA_BOOTSTRAP_SERVERS, KAFKA_BROKERS, SPRING_KAFKA_BOOTSTRAP_SERVERS and SCHEMA_REGISTRY_URL.
 The data and the command's processes are removed at the end, also if gregor or its parent is killed.
-Under nohup, gregor outlives its parent.
+Under nohup, gregor outlives its parent. The exit code is 127 if the command is not found, and 126 if it
+cannot be started.
 
 Without a command, it prints the addresses as one line of JSON, and answers requests such as
 {"op":"kill","node":1} until its standard input is closed. docs/guide/testing.md lists them.`,
@@ -121,11 +122,31 @@ func (f *flags) run(cmd *cobra.Command, args []string) error {
 	} else {
 		status, err = runApplication(cmd.Context(), o, args, guard, signals)
 	}
-	err = errors.Join(err, guard.Close())
+	err = errors.Join(withoutGoNames(err), guard.Close())
 	if status != 0 {
 		return child.StatusError{Status: status, Err: err}
 	}
 	return err
+}
+
+// withoutGoNames rewords an error of the cluster, which names the options and methods of gregortest.
+func withoutGoNames(err error) error {
+	if err == nil {
+		return nil
+	}
+	return errors.New(strings.NewReplacer(
+		"from Listen", "from the option listen",
+		"from Nodes and Controllers", "from the option nodes",
+		"from Nodes", "from the option nodes",
+		"from Controllers", "from the option nodes",
+		"from TLS and Users", "from the options for TLS and users",
+		"from Dir and LogDirs", "in the temporary folder",
+		"from Dir", "in the temporary folder",
+		"but Nodes is", "but the number of nodes is",
+		"and Clients", "and 0 for the clients",
+		"call Restart", "restart one",
+		"a Logger", "--log-level info",
+	).Replace(err.Error()))
 }
 
 // watchSignals also delivers the end of the parent, as SIGHUP. An ignored signal stays ignored, also for the command.

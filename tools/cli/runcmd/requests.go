@@ -146,6 +146,10 @@ func (s *session) waitInSync(ctx context.Context) error {
 	if s.hasCutNodes() {
 		return errCutNodes
 	}
+	down := slices.DeleteFunc(s.cluster.IDs(), func(node int) bool { return s.cluster.Err(node) == nil })
+	if 2*len(down) >= len(s.cluster.IDs()) {
+		return fmt.Errorf("the cluster has no majority while the nodes %v are down: restart them first", down)
+	}
 	return s.cluster.WaitInSync(ctx)
 }
 

@@ -70,7 +70,7 @@ func (s *session) answerAll(ctx context.Context, in io.Reader, out io.Writer) er
 		}
 		a, err := s.handle(ctx, lines.Bytes())
 		if err != nil {
-			a = answer{Error: err.Error()}
+			a = answer{Error: withoutGoNames(err).Error()}
 		}
 		if err := answers.Encode(a); err != nil {
 			return err

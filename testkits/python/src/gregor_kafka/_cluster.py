@@ -24,6 +24,7 @@ class KafkaCluster:
         users: Names and passwords for SCRAM-SHA-256 and SCRAM-SHA-512. All clients must then log in.
         tls: Whether the brokers and the schema registry use TLS.
         properties: Kafka's server properties, for all nodes.
+        listen: A fixed address for node 1, such as ``localhost:9092``. The others get the next ports.
     """
 
     bootstrap_servers: str
@@ -41,14 +42,15 @@ class KafkaCluster:
         users: Mapping[str, str] | None = None,
         tls: bool = False,
         properties: Mapping[str, object] | None = None,
+        listen: str = "",
     ) -> None:
         if isinstance(topics, str):
             topics = [topics]
         elif isinstance(topics, Mapping):
             topics = [f"{name}:{partitions}" for name, partitions in topics.items()]
-        flags = [f"--nodes={nodes}", f"--tls={tls}", "--log-level=info"]
+        flags = [f"--nodes={nodes}", f"--tls={tls}", f"--listen={listen}", "--log-level=info"]
         flags += [f"--topic={topic}" for topic in topics]
-        flags += [f"--user={name}:{password}" for name, password in (users or {}).items()]
+        flags += [f"--user={name}:{password}" for name, password in _strings(users).items()]
         flags += [f"--override={key}={value}" for key, value in _strings(properties).items()]
         self._process = Process(flags)
         self.bootstrap_servers = self._process.addresses["bootstrapServers"]
@@ -106,8 +108,8 @@ class KafkaCluster:
         """Silently stop the traffic between a node and another node, ``CLIENTS``, or by default all of them."""
         self._process.request("cut", node=node, peer=peer)
 
-    def slow(self, node: int, delay: timedelta | float, peer: int | None = None) -> None:
-        """Delay each direction of the links that ``cut`` would stop. A number means seconds."""
+    def slow(self, node: int, delay: timedelta, peer: int | None = None) -> None:
+        """Delay each direction of the links that ``cut`` would stop."""
         self._process.request("slow", node=node, ms=_milliseconds(delay), peer=peer)
 
     def lose_answer(self) -> None:
@@ -122,14 +124,24 @@ class KafkaCluster:
         """Wait up to a minute until all replicas on running nodes are in sync."""
         self._process.request("waitInSync")
 
-    def advance_clock(self, by: timedelta | float) -> None:
-        """Move the nodes' clock for retention and expiry forward. A number means seconds."""
+    def advance_clock(self, by: timedelta) -> None:
+        """Move the nodes' clock for retention and expiry forward."""
         self._process.request("advanceClock", ms=_milliseconds(by))
 
 
-def _milliseconds(time: timedelta | float) -> int:
-    return round(1000 * (time.total_seconds() if isinstance(time, timedelta) else time))
+def _milliseconds(time: timedelta) -> int:
+    if not isinstance(time, timedelta):
+        raise TypeError(f"{time!r} has no unit: write timedelta(milliseconds=...) or timedelta(seconds=...)")
+    return round(time / timedelta(milliseconds=1))
 
 
 def _strings(settings: Mapping[str, object] | None) -> dict[str, str]:
-    return {k: str(v).lower() if isinstance(v, bool) else str(v) for k, v in (settings or {}).items()}
+    if settings is not None and not isinstance(settings, Mapping):
+        raise TypeError("users, properties and configs must be mappings, such as {'alice': 'secret'}")
+    return {key: _string(value) for key, value in (settings or {}).items()}
+
+
+def _string(value: object) -> str:
+    if isinstance(value, (list, tuple, set)):
+        return ",".join(map(_string, value))
+    return str(value).lower() if isinstance(value, bool) else str(value)

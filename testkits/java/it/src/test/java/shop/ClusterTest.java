@@ -57,7 +57,9 @@ class ClusterTest {
     }
 
     @Test
+    @GregorTest(listen = "localhost:0")
     void faults(KafkaCluster kafka) throws Exception {
+        assertTrue(kafka.bootstrapServers().startsWith("localhost:"));
         kafka.createTopic("orders", 1, 1, Map.of("retention.ms", "-1"));
         kafka.stop(1);
         assertFails("not running", () -> kafka.kill(1));
@@ -91,6 +93,19 @@ class ClusterTest {
     void errorsNameTheirCause(KafkaCluster kafka) {
         assertFails("misspelled", () -> KafkaCluster.builder().property("misspelled", 1).start());
         assertFails("no topic \"<é$1\\\"\\n\\\\\"", () -> kafka.leader("<é$1\"\n\\", 0));
+    }
+
+    @Test
+    @GregorTest(topics = "orders")
+    void anInterruptedCallDoesNotShiftTheAnswers(KafkaCluster kafka) {
+        assertFails("interrupted", () -> {
+            Thread.currentThread().interrupt();
+            for (int i = 0; i < 100; i++) { // a call that has its answer already does not wait
+                kafka.restart(1);
+            }
+        });
+        assertTrue(Thread.interrupted());
+        assertEquals(1, kafka.leader("orders", 0));
     }
 
     @Nested

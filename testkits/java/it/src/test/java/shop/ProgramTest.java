@@ -20,7 +20,8 @@ class ProgramTest {
     }
 
     private static void expect(String text, String property, Map<String, String> variables) throws IOException {
-        var jvm = new ProcessBuilder("java", property, "-cp", System.getProperty("java.class.path"), "shop.ProgramTest");
+        var classPath = System.getProperty("java.class.path");
+        var jvm = new ProcessBuilder("java", property, "-cp", classPath, "shop.ProgramTest");
         jvm.environment().putAll(variables);
         var output = new String(jvm.redirectErrorStream(true).start().getInputStream().readAllBytes());
         assertTrue(output.contains(text), output);
@@ -35,6 +36,18 @@ class ProgramTest {
     void needsNoCache(@TempDir Path temp) throws IOException {
         expect("has served", "-Djava.io.tmpdir=" + temp, Map.of("XDG_CACHE_HOME", "/dev/null"));
         assertEquals(List.of(), List.of(temp.toFile().list()));
+    }
+
+    @Test
+    void repairsItsCache(@TempDir Path temp) throws IOException {
+        var variables = Map.of("XDG_CACHE_HOME", temp.toString());
+        expect("has served", "-ea", variables);
+        Path folder = temp.resolve("gregor").toFile().listFiles()[0].toPath();
+        Path abandoned = Files.move(folder.resolve("gregor"), folder.resolve("gregor1.part"));
+        assertTrue(abandoned.toFile().setLastModified(1000));
+        assertTrue(Files.createFile(folder.resolve("gregor")).toFile().setExecutable(true));
+        expect("has served", "-ea", variables);
+        assertEquals(List.of("gregor"), List.of(folder.toFile().list()));
     }
 
     @Test

@@ -3,6 +3,9 @@ package io.github.gregorbroker;
 import java.util.Optional;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.extension.AfterEachCallback;
+import org.junit.jupiter.api.extension.BeforeAllCallback;
+import org.junit.jupiter.api.extension.ExtendWith;
+import org.junit.jupiter.api.extension.ExtensionConfigurationException;
 import org.junit.jupiter.api.extension.ExtensionContext;
 import org.junit.jupiter.api.extension.ExtensionContext.Namespace;
 import org.junit.jupiter.api.extension.ParameterContext;
@@ -10,8 +13,24 @@ import org.junit.jupiter.api.extension.ParameterResolver;
 import org.junit.platform.commons.support.AnnotationSupport;
 
 /** Implements {@link GregorTest}. Its state is in JUnit's stores, so tests may run in parallel. */
-final class GregorExtension implements ParameterResolver, AfterEachCallback {
+final class GregorExtension implements BeforeAllCallback, ParameterResolver, AfterEachCallback {
     private static final Namespace NAMESPACE = Namespace.create(GregorExtension.class);
+
+    @Override
+    public void beforeAll(ExtensionContext context) {
+        refuseSpring(context.getRequiredTestClass());
+    }
+
+    /** Spring would silently connect to the developer's own localhost:9092. */
+    private static void refuseSpring(Class<?> testClass) {
+        boolean usesSpring = AnnotationSupport.findRepeatableAnnotations(testClass, ExtendWith.class).stream()
+                .flatMap(extensions -> Stream.of(extensions.value()))
+                .anyMatch(extension -> extension.getSimpleName().equals("SpringExtension"));
+        if (usesSpring) {
+            throw new ExtensionConfigurationException("@GregorTest does not configure Spring: keep KafkaCluster.start()"
+                    + " in a static field, and set spring.kafka.bootstrap-servers with @DynamicPropertySource");
+        }
+    }
 
     @Override
     public boolean supportsParameter(ParameterContext parameter, ExtensionContext context) {
@@ -20,6 +39,7 @@ final class GregorExtension implements ParameterResolver, AfterEachCallback {
 
     @Override
     public KafkaCluster resolveParameter(ParameterContext parameter, ExtensionContext context) {
+        refuseSpring(context.getRequiredTestClass());
         ExtensionContext annotated = closestAnnotated(context);
         GregorTest options = annotationOf(annotated).orElseThrow();
         return context.getStore(NAMESPACE)
@@ -55,7 +75,7 @@ final class GregorExtension implements ParameterResolver, AfterEachCallback {
             Stream.of(options.topics()).forEach(topic -> builder.with("--topic=" + topic));
             Stream.of(options.users()).forEach(user -> builder.with("--user=" + user));
             Stream.of(options.properties()).forEach(property -> builder.with("--override=" + property));
-            cluster = builder.start();
+            cluster = builder.listen(options.listen()).start();
         }
 
         @Override

@@ -13,7 +13,7 @@ import org.junit.jupiter.api.extension.ExtendWith;
  *
  * <p>Each test gets a new cluster, which its {@code BeforeEach} and {@code AfterEach} methods get too. If the
  * constructor or a {@code BeforeAll} method has such a parameter, all tests of the class share that cluster, except
- * for methods and nested classes with an annotation of their own.
+ * for methods and nested classes with an annotation of their own, which replaces all options.
  */
 @Documented
 @Inherited
@@ -35,4 +35,7 @@ public @interface GregorTest {
 
     /** Kafka's server properties, as {@code key=value}. */
     String[] properties() default {};
+
+    /** A fixed address for node 1, such as {@code localhost:9092}. The others get the next ports. */
+    String listen() default "";
 }

@@ -23,7 +23,7 @@ public final class KafkaCluster implements AutoCloseable {
 
     private KafkaCluster(List<String> flags) {
         session = new Session(flags);
-        addresses = session.read();
+        addresses = session.awaitAddresses();
     }
 
     /** Starts a cluster of one node. */
@@ -163,6 +163,11 @@ public final class KafkaCluster implements AutoCloseable {
         /** Sets one of Kafka's server properties on all nodes. */
         public Builder property(String key, Object value) {
             return with("--override=" + key + "=" + value);
+        }
+
+        /** Gives node 1 a fixed address, such as {@code localhost:9092}. The others get the next ports. */
+        public Builder listen(String address) {
+            return with("--listen=" + address);
         }
 
         /** Starts a new cluster, and waits until it serves. */

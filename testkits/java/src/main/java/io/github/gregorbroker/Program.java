@@ -2,9 +2,11 @@ package io.github.gregorbroker;
 
 import java.io.IOException;
 import java.io.InputStream;
+import java.nio.file.DirectoryStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
@@ -64,7 +66,7 @@ final class Program {
                 failures.add(e);
             }
         }
-        throw new GregorException("cannot unpack gregor: " + failures + "; set XDG_CACHE_HOME to a folder for programs");
+        throw new GregorException("cannot unpack gregor: " + failures + "; set XDG_CACHE_HOME to another folder");
     }
 
     private static Path cache() throws IOException {
@@ -77,6 +79,7 @@ final class Program {
     }
 
     private Path unpackInto(Path folder) throws IOException {
+        deleteAbandonedParts(folder);
         Path program = folder.resolve(name);
         if (isUsable(program)) {
             return program;
@@ -94,6 +97,19 @@ final class Program {
             Files.deleteIfExists(partial);
         }
         return program;
+    }
+
+    /** A killed JVM leaves its partial file. Another JVM may be writing a recent one, or deleting an old one. */
+    private static void deleteAbandonedParts(Path folder) throws IOException {
+        long anHourAgo = System.currentTimeMillis() - Duration.ofHours(1).toMillis();
+        try (DirectoryStream<Path> parts = Files.newDirectoryStream(folder, "*.part")) {
+            for (Path part : parts) {
+                long writtenAt = part.toFile().lastModified(); // 0 for a missing file
+                if (writtenAt != 0 && writtenAt < anHourAgo) {
+                    Files.deleteIfExists(part);
+                }
+            }
+        }
     }
 
     private boolean isUsable(Path program) throws IOException {

@@ -10,9 +10,13 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Queue;
+import java.util.concurrent.Callable;
 import java.util.concurrent.ConcurrentLinkedQueue;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicBoolean;
 
 /** Exchanges lines with {@code gregor run}. The process ends with the JVM, after all shutdown hooks, at the latest. */
 final class Session {
@@ -22,8 +26,9 @@ final class Session {
     private final Process process;
     private final BufferedReader answers;
     private final Queue<String> log = new ConcurrentLinkedQueue<>();
-    private final Thread logReader = new Thread(this::readLog, "gregor-log");
-    private final AtomicBoolean closed = new AtomicBoolean();
+    private final Thread logReader = daemon(this::readLog);
+    /** Uses the pipes, which ignore interrupts. It also reads the answer to a call that a timeout has interrupted. */
+    private final ExecutorService exchanges = Executors.newSingleThreadExecutor(Session::daemon);
 
     Session(List<String> flags) {
         List<String> command = new ArrayList<>(List.of(Program.find(), "run", "--log-level=info"));
@@ -34,8 +39,13 @@ final class Session {
             throw new GregorException(e.getMessage() + "; set GREGOR_BINARY to a gregor that may run here", e);
         }
         answers = linesOf(process.getInputStream());
-        logReader.setDaemon(true);
         logReader.start();
+    }
+
+    private static Thread daemon(Runnable work) {
+        Thread thread = new Thread(work, "gregor");
+        thread.setDaemon(true);
+        return thread;
     }
 
     private static BufferedReader linesOf(InputStream in) {
@@ -59,27 +69,37 @@ final class Session {
         return String.join("\n", log);
     }
 
-    synchronized Map<String, String> request(String op, Map<String, ?> fields) {
-        if (closed.get()) {
-            throw new GregorException("the cluster is closed");
-        }
-        Map<String, Object> request = new HashMap<>(fields);
-        request.put("op", op);
+    Map<String, String> awaitAddresses() {
         try {
-            process.getOutputStream().write((Json.encode(request) + "\n").getBytes(StandardCharsets.UTF_8));
-            process.getOutputStream().flush();
-        } catch (IOException e) {
-            throw exitError(e);
+            return exchange(answers::readLine);
+        } catch (GregorException e) {
+            end();
+            throw e;
         }
-        return read();
     }
 
-    Map<String, String> read() {
+    Map<String, String> request(String op, Map<String, ?> fields) {
+        Map<String, Object> request = new HashMap<>(fields);
+        request.put("op", op);
+        byte[] line = (Json.encode(request) + "\n").getBytes(StandardCharsets.UTF_8);
+        return exchange(() -> {
+            process.getOutputStream().write(line);
+            process.getOutputStream().flush();
+            return answers.readLine();
+        });
+    }
+
+    private Map<String, String> exchange(Callable<String> work) {
         String line;
         try {
-            line = answers.readLine();
-        } catch (IOException e) {
-            throw exitError(e);
+            line = exchanges.submit(work).get();
+        } catch (RejectedExecutionException e) {
+            throw new GregorException("the cluster is closed");
+        } catch (ExecutionException e) {
+            throw exitError(e.getCause());
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+            throw new GregorException("interrupted while waiting for the cluster", e);
         }
         if (line == null) {
             throw exitError(null);
@@ -92,15 +112,20 @@ final class Session {
     }
 
     void close() {
-        boolean hasFailed = !closed.getAndSet(true) && !process.isAlive() && process.exitValue() != 0;
+        boolean hasFailed = !exchanges.isShutdown() && !process.isAlive() && process.exitValue() != 0;
+        end();
         if (hasFailed) {
             throw exitError(null);
         }
+    }
+
+    private void end() {
+        exchanges.shutdown();
         process.toHandle().destroy(); // unlike Process.destroy, it leaves the log open
         awaitExit();
     }
 
-    private GregorException exitError(IOException cause) {
+    private GregorException exitError(Throwable cause) {
         int status = awaitExit();
         return new GregorException("gregor exited with status " + status + "; its log ends with:\n" + log(), cause);
     }
