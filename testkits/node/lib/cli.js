@@ -17,7 +17,13 @@ try {
   const program = findProgram();
   const child = spawn(program, process.argv.slice(2), { stdio: "inherit" });
   child.on("error", (cause) => fail(startError(program, cause)));
-  child.on("exit", (status, signal) => process.exit(signal ? 128 + constants.signals[signal] : status));
+  child.on("exit", (status, signal) => {
+    if (signal === "SIGINT") {
+      // After any exit status, bash would go on with its script.
+      process.removeAllListeners(signal).kill(process.pid, signal);
+    }
+    process.exit(signal ? 128 + constants.signals[signal] : status);
+  });
   process.on("SIGTERM", () => child.kill("SIGTERM"));
   process.on("SIGINT", () => {
     const isFromTerminal = process.platform === "win32" || [0, 1, 2].some(isatty); // it reaches the program too

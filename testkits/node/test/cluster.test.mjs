@@ -90,4 +90,5 @@ test("an open cluster does not keep Node.js running", () => {
 test("the command passes the status on, also after the program has lost its mode", () => {
   fs.chmodSync(`node_modules/@gregorbroker/gregor-${process.platform}-${process.arch}/gregor`, 0o644);
   assert.equal(run("node_modules/.bin/gregor", "run", "sh", "-c", '[ "$KAFKA_BROKERS" ] && exit 7').status, 7);
+  assert.equal(run("node_modules/.bin/gregor", "run", "sh", "-c", "kill -INT $$").signal, "SIGINT");
 });

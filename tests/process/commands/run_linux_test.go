@@ -174,6 +174,18 @@ func TestRunLeavesTheTerminalAndCtrlCToItsCommand(t *testing.T) {
 	}
 }
 
+func TestRunLetsCtrlCStopTheCallingScript(t *testing.T) {
+	t.Parallel()
+	const script = `"$0" run cat; echo continued`
+	s := startShell(t, true, `exec bash -c "$1" "$0"`, script)
+	fmt.Fprintln(s.keyboard, "started")
+	s.AwaitOutput("started")
+	fmt.Fprint(s.keyboard, "\x03")
+	if out := s.AwaitAnyExit(); strings.Contains(out, "continued") || s.hasFiles() {
+		t.Errorf("want a stopped script and no file, got %q", out)
+	}
+}
+
 // A forked child of a test may keep the standard input open.
 func TestRunWithoutACommandEndsWithItsParent(t *testing.T) {
 	t.Parallel()

@@ -103,10 +103,18 @@ func (p *Process) Kill() {
 
 // Status returns the exit status of a command that has exited.
 func (p *Process) Status() int {
-	if wait, ok := p.cmd.ProcessState.Sys().(syscall.WaitStatus); ok && wait.Signaled() {
-		return SignalStatus(wait.Signal())
+	if s := p.Signal(); s != 0 {
+		return SignalStatus(s)
 	}
 	return p.cmd.ProcessState.ExitCode()
+}
+
+// Signal returns the signal that has ended the command, or 0 if it has exited by itself.
+func (p *Process) Signal() syscall.Signal {
+	if wait, ok := p.cmd.ProcessState.Sys().(syscall.WaitStatus); ok && wait.Signaled() {
+		return wait.Signal()
+	}
+	return 0
 }
 
 // SignalStatus returns the exit status of a process that a signal has ended.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"os/exec"
+	"os/signal"
 	"syscall"
 	"time"
 
@@ -16,34 +17,49 @@ import (
 // These are the exit statuses of a shell.
 const cannotStartStatus, notFoundStatus = 126, 127
 
-// runApplication returns the exit status of the command. The cluster outlives all its processes, so that they can
+// ending says how the command has ended, or why it was not started.
+type ending struct {
+	status int
+	signal os.Signal
+}
+
+// dieOfInterrupt ends this process with SIGINT. After any exit status, bash would assume that the program has handled
+// Ctrl+C, and go on with its script. The function returns on Windows, and in the first process of a container.
+func dieOfInterrupt() {
+	signal.Reset(os.Interrupt)
+	if self, err := os.FindProcess(os.Getpid()); err == nil && self.Pid != 1 && self.Signal(os.Interrupt) == nil {
+		time.Sleep(time.Second) // another thread may get the signal
+	}
+}
+
+// runApplication runs the command beside a new cluster. The cluster outlives all its processes, so that they can
 // close their clients.
 func runApplication(
 	ctx context.Context, o cluster.Options, args []string, guard *child.Guard, signals <-chan os.Signal,
-) (status int, err error) {
+) (_ ending, err error) {
 	starting, stop := untilSignal(ctx, signals, true)
 	c, err := cluster.Start(starting, o)
 	if err == nil {
 		defer func() { err = errors.Join(err, c.Close()) }()
 	}
 	if s := stop(); s != nil {
-		return child.SignalStatus(s.(syscall.Signal)), nil
+		return ending{child.SignalStatus(s.(syscall.Signal)), s}, nil
 	}
 	if err != nil {
-		return 0, err
+		return ending{}, err
 	}
 	cmd := exec.Command(args[0], args[1:]...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
 	cmd.Env = addressesOf(c).variables()
 	p, err := guard.Start(cmd, child.Foreground)
 	if errors.Is(err, exec.ErrNotFound) || errors.Is(err, os.ErrNotExist) {
-		return notFoundStatus, err
+		return ending{status: notFoundStatus}, err
 	} else if err != nil {
-		return cannotStartStatus, err
+		return ending{status: cannotStartStatus}, err
 	}
 	awaitExit(p, signals)
 	p.Kill()
-	return p.Status(), nil
+	return ending{p.Status(), p.Signal()}, nil
 }
 
 // untilSignal returns a context that ends at a signal. The function ends it too, and returns that signal or nil.

@@ -116,15 +116,18 @@ func (f *flags) run(cmd *cobra.Command, args []string) error {
 	log := newLossyWriter(cmd.ErrOrStderr())
 	defer log.close()
 	o.Log = inprocess.SlogOutput(slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: level})))
-	status := 0
+	var end ending
 	if len(args) == 0 {
 		err = serve(cmd, o, signals)
 	} else {
-		status, err = runApplication(cmd.Context(), o, args, guard, signals)
+		end, err = runApplication(cmd.Context(), o, args, guard, signals)
 	}
 	err = errors.Join(withoutGoNames(err), guard.Close())
-	if status != 0 {
-		return child.StatusError{Status: status, Err: err}
+	if end.signal == os.Interrupt && err == nil {
+		dieOfInterrupt()
+	}
+	if end.status != 0 {
+		return child.StatusError{Status: end.status, Err: err}
 	}
 	return err
 }
