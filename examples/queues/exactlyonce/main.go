@@ -1,5 +1,5 @@
 // Command exactlyonce turns each record of the topic jobs into one record of the topic results.
-// docs/reference/queues.md shows the function work.
+// docs/guide/queues.md explains it.
 //
 //	exactlyonce BOOTSTRAP TRANSACTIONAL_ID
 package main
@@ -40,7 +40,6 @@ func process(r *kgo.Record) ([]byte, error) {
 	return []byte(job + " go"), nil
 }
 
-// guide: begin
 func work(ctx context.Context, brokers []string, id string) error {
 	cl, err := kgo.NewClient(kgo.SeedBrokers(brokers...), kgo.ShareGroup("workers"), kgo.ConsumeTopics("jobs"),
 		kgo.TransactionalID(id), kgo.DefaultProduceTopic("results"))
@@ -123,5 +122,3 @@ func accept(records []*kgo.Record) string {
 	}
 	return "accept:" + strings.Join(ranges, ",")
 }
-
-// guide: end

@@ -29,6 +29,32 @@
 // No check asserts a time. A wait fails only if nothing has changed for -patience, without the stalls of the machine.
 // Timeouts and the pauses of the clients grow if the machine is busy (pace.go).
 //
+// # Steps
+//
+// In virtual time a plan has up to 12 steps. All guarantees hold through the first four kinds:
+//
+//   - a fault of one part, such as a kill, a cut, a sick disk or a wrong clock
+//   - a storm of up to 30 faults and repairs that overlap
+//   - a mistake that leaves a copy, such as removed files, an old copy of a disk, or a lost quorum
+//   - a quiet time of 11 minutes to 26 hours without writes
+//   - a disaster, as the last step: up to three mistakes, and unclean elections. A forced election may truncate the last
+//     seconds before a crash, and a cluster that has lost all disks does not know its objects in the store.
+//
+// A fifth of the seeds have no latency. A node that repeats a request without a pause then stops the virtual clock, and
+// the run ends with all stacks. Without the tag synctests, the test has real time, sockets, disks and an S3 server.
+// The real librdkafka cannot run in virtual time, so a workload models its habits.
+//
+// # The mirror
+//
+// The workload mirror runs alone, in a tenth of the seeds, with an application that works exactly once. A seed draws
+// two to five events, whose commands may be killed at any request and are then repeated. After each event, every
+// replica of a copy must equal its source or be reported as stopped, and a late mirror changes nothing.
+//
+//   - Faults of mirrors and nodes stop no topic.
+//   - An unclean election, or a pause beyond the retention, stops only its topics, and demote cures them.
+//   - A planned switch loses and doubles nothing. After a failover the copies are prefixes, and no result is skipped.
+//   - The backup of demote has all that demote deletes.
+//
 // # Add a workload
 //
 // Write a function like startDeletions in a new file, and add it to the table in workloads.go. It creates its topics with
