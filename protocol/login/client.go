@@ -57,6 +57,7 @@ func (s scope) client() (*conn.ClientLogin, error) {
 	}
 	name, password := m.Options["username"], m.Options["password"]
 	token := strings.EqualFold(m.Options["tokenauth"], "true")
+	salter := keepLatest(sasl.Hashes[mechanism].Salter(password))
 	return &conn.ClientLogin{Mechanism: mechanism, Start: func(context.Context, string) (sasl.Client, error) {
 		switch {
 		case name == "" || password == "": // checked only at the first login, because a single node needs no user
@@ -64,6 +65,6 @@ func (s scope) client() (*conn.ClientLogin, error) {
 		case mechanism == sasl.Plain:
 			return sasl.NewPlainClient(name, password), nil
 		}
-		return sasl.NewScramClient(mechanism, name, password, token, rand.Reader), nil
+		return sasl.NewSaltedScramClient(mechanism, name, salter, token, rand.Reader), nil
 	}}, nil
 }

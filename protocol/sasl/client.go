@@ -27,10 +27,11 @@ func NewPlainClient(name, password string) Client {
 
 // scramClient is the client's side of SCRAM.
 type scramClient struct {
-	hash           Hash
-	name, password string
-	extensions     string
-	random         io.Reader
+	hash       Hash
+	name       string
+	salter     Salter
+	extensions string
+	random     io.Reader
 
 	bare, nonce string // parts of the client's first message
 	signature   []byte // the signature that the server must send
@@ -39,7 +40,12 @@ type scramClient struct {
 // NewScramClient returns a client for a SCRAM mechanism. If `token` is true, the name and the password
 // belong to a delegation token.
 func NewScramClient(mechanism, name, password string, token bool, random io.Reader) Client {
-	c := &scramClient{hash: Hashes[mechanism], name: name, password: password, random: random}
+	return NewSaltedScramClient(mechanism, name, Hashes[mechanism].Salter(password), token, random)
+}
+
+// NewSaltedScramClient is like NewScramClient, for a caller that keeps the salted password between logins.
+func NewSaltedScramClient(mechanism, name string, salter Salter, token bool, random io.Reader) Client {
+	c := &scramClient{hash: Hashes[mechanism], name: name, salter: salter, random: random}
 	if token {
 		c.extensions = ",tokenauth=true"
 	}
@@ -82,7 +88,7 @@ func (c *scramClient) prove(challenge string) ([]byte, error) {
 	if iterations < MinIterations || iterations > maxClientIterations {
 		return nil, fmt.Errorf("the server asks for %d iterations, not %d to %d", iterations, MinIterations, maxClientIterations)
 	}
-	salted, err := c.hash.SaltPassword(c.password, salt, iterations)
+	salted, err := c.salter(salt, iterations)
 	if err != nil {
 		return nil, err
 	}

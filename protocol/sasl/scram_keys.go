@@ -35,6 +35,14 @@ func (h Hash) Credential(salted, salt []byte, iterations int) Credential {
 	return Credential{Salt: salt, Iterations: iterations, StoredKey: h.sum(h.mac(salted, "Client Key")), ServerKey: h.mac(salted, "Server Key")}
 }
 
+// Salter is SaltPassword for one password. Callers must not change its result.
+type Salter func(salt []byte, iterations int) ([]byte, error)
+
+// Salter returns a Salter that computes each result.
+func (h Hash) Salter(password string) Salter {
+	return func(salt []byte, iterations int) ([]byte, error) { return h.SaltPassword(password, salt, iterations) }
+}
+
 // SaltPassword returns the salted password, from which both sides derive their keys.
 func (h Hash) SaltPassword(password string, salt []byte, iterations int) ([]byte, error) {
 	return pbkdf2.Key(h.new, password, salt, iterations, h.new().Size())
