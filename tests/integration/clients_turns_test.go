@@ -15,6 +15,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/frame"
 	"github.com/gregorbroker/gregor/tests/rig"
 	"github.com/gregorbroker/gregor/tests/rig/racetest"
+	"github.com/gregorbroker/gregor/tests/rig/slow"
 )
 
 // flood repeats a request on one connection until ctx ends. It does not wait for responses, so the broker alone
@@ -47,6 +48,7 @@ func nextBaseOffset(c *rig.Rig, nc net.Conn, req *kmsg.ProduceRequest) int64 {
 // The offsets show how many batches the broker stores between two of the shop. In the order of arrival, each connection
 // would store one. The test runs in real time, because work takes no virtual time.
 func TestManyConnectionsGetNoMoreTurnsAtProduce(t *testing.T) {
+	slow.Test(t, "it keeps a node busy in real time")
 	racetest.Skip(t, "its checks would take too long")
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // the number of slots follows from it
 	const connections, samples = 24, 7

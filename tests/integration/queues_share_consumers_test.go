@@ -12,13 +12,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregorbroker/gregor/internal/bubble"
 	"github.com/gregorbroker/gregor/tests/rig"
 	"github.com/gregorbroker/gregor/tests/rig/loopback"
 )
 
 // cable opens the network connections of a client, and can close them all to simulate a failure.
 type cable struct {
-	mu    sync.Mutex
+	mu    bubble.Mutex // held during a dial, which takes virtual time
 	cut   bool
 	conns []net.Conn
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tests/rig/slow"
 	"github.com/gregorbroker/gregor/tools/cli"
 	"github.com/gregorbroker/gregor/tools/cli/offline"
 	"github.com/gregorbroker/gregor/tools/setup"
@@ -60,6 +61,7 @@ func advertising(id int, listener, address string) func(*rig.Production) {
 }
 
 func TestClusterWaitStopsARollAtTheFirstWrongNode(t *testing.T) {
+	slow.Test(t, "it rolls eight secured clusters")
 	const unused = "127.0.0.1:22999"
 	for name, c := range map[string]struct {
 		node    int
