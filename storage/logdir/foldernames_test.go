@@ -4,6 +4,7 @@ import (
 	"errors"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/partlog"
@@ -71,6 +72,12 @@ func TestHeldFolderDelaysOnlyItsOwnRemoval(t *testing.T) {
 		}
 		n.s.Tick(n.now, n.hw)
 		n.log(tp1, upperID)
+		n.s.RemovePartition(tp1) // it is queued behind the held folder
+		began := time.Now()
+		n.log(tp1, id1)
+		if waited := time.Since(began); waited > 0 {
+			t.Errorf("another partition has waited %v for the held folder", waited)
+		}
 		release()
 		if end := n.log(tp0, upperID).EndOffset(); end != 0 {
 			t.Fatalf("the new log has %d records of the deleted one", end)

@@ -200,16 +200,24 @@ func (g *Register) finishPartition(tp ids.TopicPartition, finishIn func(*Dir) er
 // disks.
 func (g *Register) freeName(tp ids.TopicPartition) error {
 	return g.finishPartition(tp, func(d *Dir) error {
-		return g.s.unlessStalled(d, func() error { return g.finishIn(d) })
+		return g.s.unlessStalled(d, func() error { return g.finishFor(d, &tp) })
 	})
 }
 
 // finishIn does the queued removals of d. A removal stays in the queue until it has succeeded.
-func (g *Register) finishIn(d *Dir) error {
+func (g *Register) finishIn(d *Dir) error { return g.finishFor(d, nil) }
+
+// finishFor is like finishIn. But while some folder is held, it does only the removals of the needed partition, which
+// must neither wait for that folder nor fail with it. nil means all partitions.
+func (g *Register) finishFor(d *Dir, needed *ids.TopicPartition) error {
 	d.retired.finishMu.Lock()
 	defer d.retired.finishMu.Unlock()
 	g.s.mu.Lock()
 	list := d.retired.queue // others only append
+	if needed != nil && d.retired.held != nil {
+		own, others := removalsOf(*needed, list)
+		list, d.retired.queue = own, slices.Concat(own, others)
+	}
 	g.s.mu.Unlock()
 	if len(list) == 0 {
 		return nil
@@ -245,15 +253,20 @@ func (g *Register) postponeFirst(d *Dir, cause error) {
 	g.s.mu.Lock()
 	defer g.s.mu.Unlock()
 	d.retired.held = cause
-	var others, postponed []removal
-	for _, r := range d.retired.queue {
-		if r.tp == d.retired.queue[0].tp {
-			postponed = append(postponed, r)
+	postponed, others := removalsOf(d.retired.queue[0].tp, d.retired.queue)
+	d.retired.queue = append(others, postponed...)
+}
+
+// removalsOf separates the removals of one partition from the others. Both keep their order.
+func removalsOf(tp ids.TopicPartition, all []removal) (own, others []removal) {
+	for _, r := range all {
+		if r.tp == tp {
+			own = append(own, r)
 		} else {
 			others = append(others, r)
 		}
 	}
-	d.retired.queue = append(others, postponed...)
+	return own, others
 }
 
 // dequeue ends the first removals of d.
