@@ -55,10 +55,15 @@ func describeCluster(cluster *Cluster, listener string, r *kmsg.DescribeClusterR
 			extensions.ImpairmentsTag.Set(&resp.UnknownTags, all)
 		}
 	}
+	resp.ClusterID = cluster.ID
+	if extensions.ConflictsTag.In(&r.UnknownTags) {
+		// Doctor asks every broker in this way, and no release of it reads the list. The lists of all brokers together
+		// would grow with the square of the cluster.
+		return resp
+	}
 	img := cluster.Image()
 	v := cluster.view(img, listener)
 	controller := v.randomAliveBroker()
-	resp.ClusterID = cluster.ID
 	img.Cluster.EachBroker(func(b *image.Broker) bool {
 		n := v.node(b.ID)
 		if !n.reachable || b.Fenced && !r.IncludeFencedBrokers {

@@ -334,8 +334,8 @@ func TestDoctorAndConsoleGrowLinearly(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
 		small, large := measure(t, 3), measure(t, 3*growth)
 		t.Logf("%+v, %+v", small, large)
-		const limit = 2 * growth // half of the square
-		if large.doctorBytes > limit*small.doctorBytes || large.consoleBytes > limit*small.consoleBytes || large.roundTrips > small.roundTrips+5 {
+		doctorIsLinear := large.doctorBytes <= (growth+1)*small.doctorBytes && large.roundTrips <= small.roundTrips+5
+		if !doctorIsLinear || large.consoleBytes > 2*growth*small.consoleBytes { // half of the square
 			t.Errorf("the cost grows faster than the cluster")
 		}
 	})
