@@ -9,6 +9,7 @@ affinity:
     requiredDuringSchedulingIgnoredDuringExecution: {nodeSelectorTerms: [{matchExpressions: [{key: disk, operator: Exists}]}]}
 brokers: {topologySpreadConstraints: [{topologyKey: rack}]}
 controllers: {replicas: 3}
+racks: {enabled: true}
 tls: {secret: tls}
 auth: {secret: users, superUsers: [ann@example.com, "Group:/ops"]}
 external: {enabled: true, type: LoadBalancer, host: kafka-%d.example.com, loadBalancerSourceRanges: [10.0.0.0/8]}

@@ -49,6 +49,7 @@ check_all_values() {
   has 'pods | map(select(.metadata.labels["app.kubernetes.io/name"] == "gregor")) | length == 2'
   has 'kind("StatefulSet") | pods | every(.spec.serviceAccountName == "events" and (.spec.affinity.podAntiAffinity[][0].weight > 0))'
   has 'kind("StatefulSet") | pods | map(.spec.topologySpreadConstraints[] | select(.labelSelector).topologyKey) == ["rack", "kubernetes.io/hostname"]'
+  has 'kind("StatefulSet") | pods | every(any(.spec.containers[0].env[]; .name == "RACK"))'
   has 'kind("StatefulSet") + kind("Job") | pods | every(.spec | any(.volumes[]; .name == "extra") and (.containers[0] |
     any(.env[]; .name == "EXTRA") and any(.volumeMounts[]; .name == "extra") and [.envFrom[][].name] == ["extra", "store"]))'
   has 'kind("Job") | every(.metadata.annotations.job and .metadata.annotations["helm.sh/hook"] and .spec.template.metadata.annotations.mesh == "no")'

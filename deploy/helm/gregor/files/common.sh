@@ -35,7 +35,10 @@ configure() {
   echo "listeners=${listeners[*]}"
   echo "advertised.listeners=${advertised[*]}"
   echo "controller.quorum.bootstrap.servers=$(hosts voters | sed 's/$/:9093/' | xargs | tr ' ' ,)"
-  [[ ! -v RACK ]] || echo "broker.rack=${RACK:?the pod has no label with its zone: see racks in values.yaml}"
+  # A controller starts without a zone too. Doctor then says that it has not checked the quorum.
+  if [[ -n ${RACK-} || ($roles == *broker* && -v RACK) ]]; then
+    echo "broker.rack=${RACK:?the pod has no label with its zone: see racks in values.yaml}"
+  fi
   [[ -z $token ]] || echo "gregor.http.metrics.token=$token"
   [[ -z $login ]] || printf 'listener.name.%s.plain.sasl.jaas.config=%s\n' internal "$login" controller "$login"
 }

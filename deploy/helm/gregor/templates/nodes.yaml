@@ -68,7 +68,7 @@ spec:
             - {name: FIRST_ID, value: {{ include "gregor.firstId" $name | quote }}}
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: INDEX, valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}}
-            {{- if and $broker $.Values.racks.enabled }}
+            {{- if $.Values.racks.enabled }}
             - {name: RACK, valueFrom: {fieldRef: {fieldPath: "metadata.labels['{{ $.Values.racks.podLabel }}']"}}}
             {{- end }}
           # The recovery of a large log after a crash may take long.
