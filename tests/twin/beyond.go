@@ -126,7 +126,7 @@ var beyond = []struct {
 		"A leader that hears neither the controller nor its followers refuses clients, except for reads of committed records. Kafka goes on answering with what it has.",
 		"A broker that hears no controller [closes a connection](../internals/replication.md#clients-of-a-broker-that-is-cut-off) on which Metadata, FindCoordinator or InitProducerId is repeated, and does not name itself where it refuses the client. Kafka keeps such clients.",
 		"A follower that does not hear its leader answers a consumer at its high watermark with NOT_LEADER_OR_FOLLOWER, if it is out of sync or hears no controller. Kafka sends empty responses.",
-		"Replica placement over racks advances by one broker after each round of the racks, so that leaders are spread evenly. The placements of Kafka are different but also valid.",
+		"A new replica goes to a broker with the fewest replicas of its topic, as far as the racks allow. Kafka's placements are different but also valid.",
 		"DeleteRecords also waits for eligible leader replicas whose brokers are down. Kafka does not, and the deleted records return if such a replica becomes the leader.",
 		"A follower that returns with an empty log and a later log start continues at the leader's start. In Kafka it keeps its own. After an unclean election it then deletes new records before that offset when it leads again.",
 		"A replica that is removed from a partition is also removed from its eligible leader replicas. Kafka keeps it there.",
