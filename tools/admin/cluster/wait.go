@@ -211,7 +211,7 @@ func probeBrokers(ctx context.Context, s *moves.Session) (hanging, failed error)
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	errs, _ := moves.EachBroker(s, s.Live(), func(_ int32, broker kmsg.Requestor) (result, _ error) {
-		_, err := admin.Versions(ctx, broker) // unlike Metadata, its size does not grow with the cluster
+		_, err := moves.ReadTopics(ctx, broker, []string{}) // a broker that is cut off still answers ApiVersions
 		if err != nil && ctx.Err() != nil {
 			return errLate, nil
 		}
