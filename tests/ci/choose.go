@@ -17,10 +17,11 @@ const overrunMinutes = 2
 
 // change is all that the choice of parts depends on.
 type change struct {
-	commit     string
-	lines      map[string]int // added and removed, by file; at least 1
-	allFiles   []string
-	everything bool // the changed files are not known
+	commit      string
+	lines       map[string]int // added and removed, by file; at least 1
+	allFiles    []string
+	everything  bool // the changed files are not known
+	mayBeLarger bool // the base is a guess
 }
 
 // share measures how much of a subject has changed, in changed lines per file of the subject.
@@ -48,7 +49,8 @@ func choose(all []part, c change) []part {
 	left := budgetMinutes
 	draws := map[string]float64{}
 	for _, p := range all {
-		if p.suite == "always" || c.share(p.requiredBy) > 0 {
+		isRequired := c.share(p.requiredBy) > 0 || c.mayBeLarger && p.suite == "simulations"
+		if p.suite == "always" || isRequired {
 			chosen = append(chosen, p)
 			left -= p.minutes
 		} else {

@@ -170,6 +170,9 @@ func TestTheRunFollowsFromTheCommit(t *testing.T) {
 		{"! FAILS=race .ci/run all", "@test@race@browser@jobs"},
 		{"! .ci/run mistyped", ""},
 		{"! BASE=mistyped .ci/run", ""},
+		// Without a base, a change of a core may be older than the compared commits.
+		{"git checkout -q main; sed -i.old 's/suite race/suite simulations/' .ci/suites", ""},
+		{"for i in $(seq 31); do commit; done; touch web/b; .ci/run; BASE=HEAD .ci/run", "@test@race@test@browser"},
 	} {
 		cmd := exec.Command("bash", "-ec", functions+c.script)
 		cmd.Dir = dir

@@ -9,8 +9,8 @@
 // The commit's id seeds the draw. So the parts take turns, and the same commit and base always get the same parts.
 //
 // The change is the difference between the working tree and the merge base with BASE, or else with origin/main or main.
-// A commit that these branches already contain is compared with its 30th ancestor. If the clone has no such history,
-// all files count as changed.
+// A commit that these branches already contain is compared with its 30th ancestor, and gets the whole suite
+// "simulations", because its change may have more commits. If the clone has no such history, all files count as changed.
 package main
 
 import (
@@ -78,7 +78,7 @@ func readChange(target string) (change, error) {
 		return change{}, err
 	}
 	tracked, err := git("ls-files", "-z")
-	c := change{commit: commit, lines: map[string]int{}, allFiles: entries(tracked)}
+	c := change{commit: commit, lines: map[string]int{}, allFiles: entries(tracked), mayBeLarger: target == guessedBase}
 	for _, entry := range entries(changed) {
 		fields := strings.SplitN(entry, "\t", 3)
 		added, _ := strconv.Atoi(fields[0]) // a binary file has "-"
@@ -92,9 +92,12 @@ func readChange(target string) (change, error) {
 	return c, err
 }
 
+// guessedBase stands in for the base of a commit that is already merged.
+const guessedBase = "HEAD~30"
+
 // defaultTarget returns "" if the clone has nothing to compare the commit with.
 func defaultTarget(commit string) string {
-	for _, target := range []string{"origin/main", "main", "HEAD~30"} {
+	for _, target := range []string{"origin/main", "main", guessedBase} {
 		if base, err := git("merge-base", target, "HEAD"); err == nil && base != commit {
 			return target
 		}
