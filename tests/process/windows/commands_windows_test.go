@@ -52,7 +52,7 @@ func TestInit(t *testing.T) {
 	w.produce("orders"+asAdmin, "first\n")
 	w.awaitFiles(1, `topics\orders-0`)
 	w.run(`init .\prod --renew`, "node.pem")
-	w.run("init --nodes "+w.address("localhost"), `gregor server "my trial/`, "my trial")
+	w.run("init --nodes "+w.address("localhost"), `--command-config "my trial/`, "my trial")
 	w.stop(p)
 }
 
