@@ -22,8 +22,8 @@ const (
 	delayWarningMs = 600_000
 )
 
-// Delays samples the probes of this broker, and the time for which its writes wait for each follower. Only the probes can
-// impair a broker, because the time of a write depends on its size.
+// Delays samples the probes of this broker, and the time for which its writes wait for each follower. That time alone
+// impairs no broker, because it depends on the size of the write.
 type Delays struct {
 	m        *Manager
 	quickest [len(extensions.Probes{})]delay.Quickest

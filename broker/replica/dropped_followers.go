@@ -76,10 +76,10 @@ func (c *core) reviewDropped(f *follower, x *conditions) {
 		f.beginCatchUp()
 	}
 	f.dropped = !f.inSync && mayBeInSync && (f.dropped || f.joining)
-	if !f.isDue() {
+	if !f.isAwaited() {
 		f.wait.abandon()
 	}
-	f.wait.use(x.allowances[f.id])
+	f.wait.setAllowance(x.allowances[f.id])
 	f.wait.checkAge(x.now)
 }
 

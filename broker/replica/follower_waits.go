@@ -17,15 +17,15 @@ type followerWait struct {
 	lacking, measured int64
 }
 
-// isDue reports whether producers wait for the follower, or would wait if this leader had not dropped it.
+// isAwaited reports whether producers wait for the follower, or would wait if this leader had not dropped it.
 // A replica that catches up for another reason says nothing about its broker.
-func (f *follower) isDue() bool { return f.inSync || f.dropped }
+func (f *follower) isAwaited() bool { return f.inSync || f.dropped }
 
 // awaitAppend is called for each append of the leader.
 func (f *follower) awaitAppend(logEnd ids.Offset, bytes int64, x *conditions) {
 	w := &f.wait
-	w.use(x.allowances[f.id])
-	if w.allowance != nil && f.isDue() {
+	w.setAllowance(x.allowances[f.id])
+	if w.allowance != nil && f.isAwaited() {
 		w.allowance.Add(bytes)
 		w.lacking += bytes
 	}
@@ -36,7 +36,7 @@ func (f *follower) awaitAppend(logEnd ids.Offset, bytes int64, x *conditions) {
 // The time until its first fetch from a new leader does not count.
 func (f *follower) beginWait(logEnd ids.Offset, x *conditions) {
 	w := &f.wait
-	if w.end != 0 || f.end >= logEnd || !f.isDue() || !f.fetched {
+	if w.end != 0 || f.end >= logEnd || !f.isAwaited() || !f.fetched {
 		return
 	}
 	if w.meter == nil {
@@ -48,10 +48,7 @@ func (f *follower) beginWait(logEnd ids.Offset, x *conditions) {
 
 // endWait is called after a fetch has updated f.end.
 func (f *follower) endWait(logEnd ids.Offset, x *conditions) {
-	if w := &f.wait; w.end != 0 && f.end >= w.end {
-		if f.dropped { // its allowance may exceed one fetch, so the rule in onFetch would never find it caught up
-			f.caughtUpAt = max(f.caughtUpAt, w.since)
-		}
+	if w := &f.wait; w.endsAt(f.end) {
 		w.checkAge(x.now)
 		w.meter.Add(x.now - w.since)
 		w.end = 0
@@ -66,6 +63,8 @@ func (f *follower) endWait(logEnd ids.Offset, x *conditions) {
 	f.beginWait(logEnd, x)
 }
 
+func (w *followerWait) endsAt(fetchOffset ids.Offset) bool { return w.end != 0 && fetchOffset >= w.end }
+
 // checkAge allows more than the horizon, because a follower that uses up its allowance is already that far behind.
 func (w *followerWait) checkAge(now int64) {
 	if w.allowance != nil && w.end != 0 && now-w.since > w.allowance.HorizonMs+catchUpMs {
@@ -73,8 +72,8 @@ func (w *followerWait) checkAge(now int64) {
 	}
 }
 
-// use replaces the allowance, and takes this partition's bytes out of the former one.
-func (w *followerWait) use(a *delay.Allowance) {
+// setAllowance takes this partition's bytes out of the former allowance.
+func (w *followerWait) setAllowance(a *delay.Allowance) {
 	if a == w.allowance {
 		return
 	}
@@ -88,6 +87,6 @@ func (w *followerWait) abandon() {
 	if w.end != 0 {
 		w.meter.Abandon()
 	}
-	w.use(nil)
+	w.setAllowance(nil)
 	w.end = 0
 }

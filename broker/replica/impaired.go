@@ -66,13 +66,15 @@ func (w *Impairments) Own() extensions.Impairment {
 }
 
 func (w *Impairments) chooseUnwanted(next *impairedBrokers) {
-	dropsSlow := w.m.broker.Load().String(prop.GregorSlowBrokerAction) == configs.SlowBrokerLeaveISR
+	action := w.m.broker.Load().String(prop.GregorSlowBrokerAction)
+	dropsSlow := action == configs.SlowBrokerLeaveISR
+	dropsStalling := dropsSlow || action == configs.SlowBrokerLeaveISROnStall
 	next.allowances = map[ids.NodeID]*delay.Allowance{}
 	for _, i := range next.all {
 		switch {
 		case slices.Contains(i.CannotReach, w.m.opts.Node):
 			next.cutOff = append(next.cutOff, i.Broker)
-		case dropsSlow && i.Stalls: // a longer stall than a session gets the broker fenced
+		case dropsStalling && i.Stalls: // a longer stall than a session gets the broker fenced
 			next.allowances[i.Broker] = w.allowance(i.Broker, catchUpMs+w.m.broker.Load().Timeouts().Session.Milliseconds())
 		case dropsSlow && i.IsSlow():
 			next.allowances[i.Broker] = w.allowance(i.Broker, catchUpMs)

@@ -86,7 +86,7 @@ func (c *core) trackFollowers(t transition, x *conditions) {
 		if t.began && !f.inSync && x.allowances[id] != nil {
 			f.assumeDropped(x)
 		}
-		if !f.isDue() {
+		if !f.isAwaited() {
 			f.wait.abandon()
 		}
 		next = append(next, f)
@@ -99,7 +99,7 @@ func (c *core) trackFollowers(t transition, x *conditions) {
 // watermark would have to wait for it.
 func (f *follower) restart(leaderEnd ids.Offset, now int64) {
 	f.caughtUpAt, f.fetched = 0, false
-	if f.isDue() {
+	if f.isAwaited() {
 		f.caughtUpAt = now
 	}
 	if f.end != ids.NoOffset {
@@ -166,6 +166,8 @@ func (c *core) onFetch(ff *FollowerFetch, fetchOffset ids.Offset, x *conditions)
 		f.caughtUpAt, f.joining = max(f.caughtUpAt, x.now), true
 	case f.leaderEnd != ids.NoOffset && fetchOffset >= f.leaderEnd: // the follower has all records that the leader had at the previous fetch
 		f.caughtUpAt, f.joining = max(f.caughtUpAt, f.fetchedAt), true
+	case f.dropped && f.wait.endsAt(fetchOffset): // its allowance may exceed one fetch, so the case above may never apply
+		f.caughtUpAt = max(f.caughtUpAt, f.wait.since)
 	}
 	// In a stream, several fetches arrive before the one that confirms these records. A goal that moved with each would never be reached.
 	if onTheirWay := fetchOffset < f.leaderEnd && f.leaderEnd <= ff.Sent; !onTheirWay {

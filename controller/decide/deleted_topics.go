@@ -64,11 +64,8 @@ func (e deletedTopics) keepDeleted(d *Decision, t *image.Topic, purge bool) bool
 
 // undeleteMs returns gregor.topic.undelete.ms.
 func (e deletedTopics) undeleteMs() int64 {
-	for _, node := range []string{strconv.Itoa(int(e.ID)), ""} {
-		text := e.Image.Configs.Of(image.Resource{Type: image.BrokerResource, Name: node})[prop.GregorTopicUndeleteMs.Name()]
-		if ms, err := strconv.ParseInt(strings.TrimSpace(text), 10, 64); err == nil {
-			return ms
-		}
+	if ms, err := strconv.ParseInt(e.ownDynamicValue(prop.GregorTopicUndeleteMs.Name()), 10, 64); err == nil {
+		return ms
 	}
 	return e.Config.Long(prop.GregorTopicUndeleteMs)
 }

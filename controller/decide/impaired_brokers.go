@@ -1,10 +1,9 @@
 package decide
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
-	"strconv"
-	"strings"
 	"weak"
 
 	"github.com/gregorbroker/gregor/controller/health"
@@ -17,17 +16,9 @@ import (
 
 // ObserveHealth passes the report in a heartbeat to Sessions.Health. It is called before the decision on that heartbeat.
 func ObserveHealth(e *Env, id ids.NodeID, epoch int64, report extensions.HealthReport) health.Changes {
-	e.Sessions.Health.OnlyReports = e.slowBrokerAction() == configs.SlowBrokerReport
+	action := cmp.Or(e.ownDynamicValue(prop.GregorSlowBrokerAction.Name()), e.Config.String(prop.GregorSlowBrokerAction))
+	e.Sessions.Health.OnlyReports = action == configs.SlowBrokerReport
 	return e.Sessions.Health.Observe(e.Image.Cluster, id, epoch, report, e.Now)
-}
-
-func (e *Env) slowBrokerAction() string {
-	for _, node := range []string{strconv.Itoa(int(e.ID)), ""} {
-		if action, isSet := e.Image.Configs.Of(image.Resource{Type: image.BrokerResource, Name: node})[prop.GregorSlowBrokerAction.Name()]; isSet {
-			return strings.TrimSpace(action)
-		}
-	}
-	return e.Config.String(prop.GregorSlowBrokerAction)
 }
 
 // keeps reports whether a leader waits for the running jobs of a topic.

@@ -17,10 +17,11 @@ const maxElections = 1000
 func BalanceLeaders(e *Env) (d Decision, more bool) {
 	e.Image.Topics.Each(func(t *image.Topic) bool {
 		for i, p := range t.Partitions {
-			if !p.HasLeader() || p.Leader == p.Preferred() || !slices.Contains(p.ISR, p.Preferred()) || !e.active(p.Preferred()) || e.Sessions.Health.PassesOver(p.Preferred()) {
+			if !p.HasLeader() || p.Leader == p.Preferred() || !slices.Contains(p.ISR, p.Preferred()) {
 				continue
 			}
-			if e.Sessions.keeps(p.Leader, t.ID) || e.Sessions.drains(p.Leader) || e.Sessions.drains(p.Preferred()) {
+			canTakeOver := e.active(p.Preferred()) && !e.Sessions.Health.PassesOver(p.Preferred()) && !e.Sessions.drains(p.Preferred())
+			if !canTakeOver || e.Sessions.keeps(p.Leader, t.ID) || e.Sessions.drains(p.Leader) {
 				continue
 			}
 			c := e.newChange(p, e.minISR(t), e.active)

@@ -1,6 +1,7 @@
 package decide
 
 import (
+	"cmp"
 	"strconv"
 	"strings"
 
@@ -99,3 +100,11 @@ func (e *Env) minISR(t *image.Topic) int {
 
 // staticMinISR returns min.insync.replicas of this node's static configuration.
 func (n *Node) staticMinISR() string { return strconv.Itoa(int(n.Config.Int(prop.MinInsyncReplicas))) }
+
+// ownDynamicValue returns the value that the metadata has for this node or else for all brokers, or "".
+func (e *Env) ownDynamicValue(key string) string {
+	of := func(node string) string {
+		return strings.TrimSpace(e.Image.Configs.Of(image.Resource{Type: image.BrokerResource, Name: node})[key])
+	}
+	return cmp.Or(of(strconv.Itoa(int(e.ID))), of(""))
+}

@@ -153,9 +153,9 @@ func (c *Cluster) stepAll(now int64) (warnings []string) {
 func (m *member) warning(p policy) string {
 	effect := "is impaired"
 	if m.state == reported && p.onlyReports {
-		effect = "would be impaired without gregor.slow.broker.action=report"
+		effect = "needs attention (nothing moves with gregor.slow.broker.action=report)"
 	} else if m.state == reported {
-		effect = "would be impaired if all brokers ran this release"
+		effect = "needs attention (nothing moves while a broker sends no probes)"
 	}
 	i := m.impairment()
 	problem := i.Problem()

@@ -10,7 +10,8 @@ import (
 
 // JudgeOwnNode reports whether the active controller in the node `self` should resign. The link of a combined node can be good
 // enough for the fetches of the voters, but too slow for heartbeats. The quorum then keeps a controller that cannot serve
-// the brokers. The heartbeat probe does not find the broker in that node, so JudgeOwnNode does.
+// the brokers. The heartbeat probe does not find the broker in that node, so JudgeOwnNode does. The limit of slow
+// brokers does not apply, because the same link may have made another broker seem slow.
 //
 // The election may end that broker's session, so the broker first gives up its partitions. If it must keep some, the
 // controller resigns only instead of fencing another broker.

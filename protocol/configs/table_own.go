@@ -69,8 +69,9 @@ var ownKeys = []row{
 		"Time, in ms, after which a silent node is replaced. It shortens the defaults of sessions, heartbeats and the quorum's timeouts; set it on all nodes."},
 	{"gregor.fast.fencing.enable", Boolean, "true", nil, Low, ReadOnly, acts | internal,
 		"If true, the controller fences a broker as soon as its heartbeat connection is closed and its ports refuse connections, and moves leaderships away from brokers that are slow, stall or cannot be reached; otherwise it acts only when a session expires."},
-	{"gregor.slow.broker.action", String, SlowBrokerLeaveISR, oneOf(SlowBrokerReport, SlowBrokerMoveLeaders, SlowBrokerLeaveISR), Medium, ClusterWide, acts | internal,
-		"What happens to a broker that is slow or stalls: it is only reported, it also loses its leaderships, or it also leaves the ISRs while it keeps up. All nodes need the same value."},
+	{"gregor.slow.broker.action", String, SlowBrokerLeaveISROnStall,
+		oneOf(SlowBrokerReport, SlowBrokerMoveLeaders, SlowBrokerLeaveISROnStall, SlowBrokerLeaveISR), Medium, ClusterWide, acts | internal,
+		"What happens to a broker that is slow or stalls. Each value adds to the former ones: the broker is reported; it loses its leaderships; it leaves the ISRs if it stalls; it also leaves them if it is slow. All nodes need the same value."},
 	{"gregor.balance.auto.enable", Boolean, "false", nil, Low, ClusterWide, acts | internal,
 		"If true, the active controller fills new brokers, empties cordoned ones, replaces the replicas of dead ones, repairs racks and relieves full disks."},
 	{"gregor.balance.auto.interval.ms", Int, "60000", atLeast(10), Low, ClusterWide, acts | internal,
@@ -136,9 +137,11 @@ const (
 	TopicRecordNameStrategy = "io.confluent.kafka.serializers.subject.TopicRecordNameStrategy"
 )
 
-// The values of gregor.slow.broker.action. Each includes the former ones.
+// The values of gregor.slow.broker.action. Each includes the former ones. The last one is not the default: no limit of a
+// replica's lag keeps its catch-up short if the replica then becomes much slower still.
 const (
-	SlowBrokerReport      = "report"
-	SlowBrokerMoveLeaders = "move-leaders"
-	SlowBrokerLeaveISR    = "leave-isr"
+	SlowBrokerReport          = "report"
+	SlowBrokerMoveLeaders     = "move-leaders"
+	SlowBrokerLeaveISROnStall = "leave-isr-on-stall"
+	SlowBrokerLeaveISR        = "leave-isr"
 )

@@ -30,6 +30,7 @@ func ofSlowBroker() []measurement {
 		{name: "slow-link", run: slowLink, kafka: oneRound, rows: rows("a node's link falls to 200 kbit/s")},
 		{name: "slow-disk", run: slowDisk, kafka: oneRound, rows: rows("a node's disk falls to 50 writes/s")},
 		{name: "slow-process", run: onNewCluster(slowProcess), kafka: oneRound, rows: rows("a node begins to pause")},
+		{name: "slow-process-leave-isr", run: slowProcessLeavesISR, kafka: noRound, rows: rows("a node begins to pause, with leave-isr")},
 	}
 }
 
@@ -38,6 +39,15 @@ func slowProcess(c *cluster) (figures, error) {
 	return c.besideSlowNode(func(ctx context.Context, s *node.Server) error {
 		return s.Throttle(ctx, 400*time.Millisecond, 100*time.Millisecond)
 	})
+}
+
+func slowProcessLeavesISR(b *bench, sw node.Software) (figures, error) {
+	c := &cluster{bench: b, settings: map[string]string{"gregor.slow.broker.action": "leave-isr"}}
+	defer c.close()
+	if err := c.start(sw); err != nil {
+		return nil, err
+	}
+	return slowProcess(c)
 }
 
 // slowDisk flushes each batch, because the page cache would hide the disk at this rate.

@@ -18,6 +18,7 @@ import (
 
 	"github.com/gregorbroker/gregor/broker/node/faultdisk"
 	"github.com/gregorbroker/gregor/broker/node/faultnet"
+	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/tests/rig"
 	"github.com/gregorbroker/gregor/tests/rig/testseed"
 )
@@ -36,6 +37,9 @@ type slowCase struct {
 	hasFault, crashes bool
 	disk              time.Duration
 	link              faultnet.Link
+	worsens           bool // shortly before the crash
+
+	action string // is compared with "report"
 }
 
 var healthyLink = faultnet.Link{Latency: time.Millisecond, BytesPerSecond: 1_000_000, Shared: true}
@@ -60,7 +64,14 @@ func drawSlowCase(seed uint64) slowCase {
 		x.disk, x.link.BytesPerSecond, x.link.Shared = 30*time.Millisecond, 30_000, false
 		x.partitions = x.partitions[:1] // this limit is per connection, so the capacity would depend on the number of leaders
 	}
+	x.action = drawOne(r, "leave-isr", defaultSlowAction())
+	x.worsens = len(x.partitions) == 1 && x.crashes && x.disk > 0 && x.action != "leave-isr" // the manual names this risk of leave-isr
 	return x
+}
+
+func defaultSlowAction() string {
+	def, _ := configs.Lookup(configs.Broker, slowAction)
+	return *def.Default
 }
 
 func drawOne[T any](r *rand.Rand, values ...T) T { return values[r.IntN(len(values))] }
@@ -90,20 +101,30 @@ func TestSlowBrokerDetectionDoesNoHarm(t *testing.T) {
 	for seed := range cmp.Or(cases, testseed.Count[uint64](40)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
-			x := drawSlowCase(seed)
-			var on, off time.Duration
-			t.Run("both", func(t *testing.T) {
-				for action, pause := range map[string]*time.Duration{"leave-isr": &on, "report": &off} {
-					t.Run(action, func(t *testing.T) {
-						rig.Run(t, func(t *testing.T) { *pause = x.longestPause(t, action) })
-					})
-				}
-			})
-			t.Logf("writes pause for %v, and without the detection for %v: %+v", on, off, x)
-			if on > off+5*time.Second {
-				t.Error("the detection lengthens the pause by more than 5 s")
-			}
+			drawSlowCase(seed).compare(t)
 		})
+	}
+}
+
+// With leave-isr, the replica would lack 2 s of writes, which now take it 20 s.
+func TestSlowBrokerThatBecomesFarSlowerDoesNoHarm(t *testing.T) {
+	t.Parallel()
+	slowCase{bytes: 10_000, window: 2, every: 100 * time.Millisecond, partitions: []int{0}, replicas: 3, acks: kgo.AllISRAcks(), shortSessions: true,
+		hasFault: true, crashes: true, worsens: true, disk: 30 * time.Millisecond, link: healthyLink, action: defaultSlowAction()}.compare(t)
+}
+
+func (x slowCase) compare(t *testing.T) {
+	var on, off time.Duration
+	t.Run("both", func(t *testing.T) {
+		for action, pause := range map[string]*time.Duration{x.action: &on, "report": &off} {
+			t.Run(action, func(t *testing.T) {
+				rig.Run(t, func(t *testing.T) { *pause = x.longestPause(t, action) })
+			})
+		}
+	})
+	t.Logf("writes pause for %v, and without the detection for %v: %+v", on, off, x)
+	if on > off+5*time.Second {
+		t.Error("the detection lengthens the pause by more than 5 s")
 	}
 }
 
@@ -132,6 +153,10 @@ func (x *slowCase) longestPause(t *testing.T, action string) (longest time.Durat
 		c.Must(err)
 	}
 	time.Sleep(30 * time.Second)
+	if x.worsens {
+		c.setLinks(c.victim, faultnet.Link{Latency: time.Millisecond, BytesPerSecond: 10_000})
+		time.Sleep(2 * time.Second)
+	}
 	if x.crashes {
 		c.Kill(c.other)
 		time.Sleep(20 * time.Second)

@@ -42,6 +42,9 @@ func startSlow(t *testing.T, o rig.Options, properties ...string) *slowCluster {
 	if !slices.Contains(properties, failureTimeout) {
 		properties = append(properties, "broker.heartbeat.interval.ms", "500") // a sample of the link in each second
 	}
+	if !slices.Contains(properties, slowAction) {
+		properties = append(properties, slowAction, "leave-isr")
+	}
 	c := &slowCluster{silentCluster: startSilent(t, o, properties...), every: 230 * time.Millisecond}
 	c.Ctx = t.Context()
 	c.bytes.Store(1000)
@@ -457,13 +460,13 @@ func TestSlowBrokerActionChangesWithoutARestart(t *testing.T) {
 		c.impairVictim()
 		c.expectNoChange()
 		c.expectImpaired(c.victim, "a write takes 50 ms")
-		if n := c.Logged("would be impaired without"); n != 1 {
+		if n := c.Logged("nothing moves with"); n != 1 {
 			t.Errorf("%d log lines name the slow broker", n)
 		}
 		for _, step := range []struct {
 			action         string
 			isr, elections int
-		}{{"move-leaders", 3, 1}, {"leave-isr", 2, 1}, {"report", 3, 2}} {
+		}{{"move-leaders", 3, 1}, {"leave-isr-on-stall", 3, 1}, {"leave-isr", 2, 1}, {"report", 3, 2}} {
 			_, err := c.Admin.AlterBrokerConfigs(c.Ctx, []kadm.AlterConfig{{Name: slowAction, Value: &step.action}})
 			c.Must(err)
 			time.Sleep(10 * time.Second)

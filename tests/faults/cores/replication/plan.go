@@ -229,6 +229,7 @@ func (p *plan) brokerConfig(id ids.NodeID) *configs.Values {
 		"listener.security.protocol.map": "P:PLAINTEXT,C:PLAINTEXT", "inter.broker.listener.name": "P", "controller.quorum.voters": "100@c:9093",
 		"replica.fetch.wait.max.ms": "400", "replica.fetch.backoff.ms": "200", "replica.fetch.max.bytes": p.fetchBytes, "num.replica.fetchers": p.fetchers,
 		"follower.fetch.last.tiered.offset.enable": fmt.Sprint(id%2 == 0), "broker.heartbeat.interval.ms": fmt.Sprint(p.heartbeat),
+		"gregor.slow.broker.action": "leave-isr",
 	}
 	if p.session < p.fullSession {
 		own["gregor.failure.timeout.ms"] = fmt.Sprint(p.session)
