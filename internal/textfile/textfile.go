@@ -43,6 +43,7 @@ func ReadBytes(path string, maxBytes int64) ([]byte, error) {
 }
 
 // ReadFile returns the text of a file of at most 64 MiB as UTF-8, without a byte order mark, and with \n instead of \r\n.
+// A lone \r ends a line only in a text without \n.
 func ReadFile(path string) ([]byte, error) {
 	raw, err := ReadBytes(path, maxTextBytes)
 	if err != nil {
@@ -52,7 +53,11 @@ func ReadFile(path string) ([]byte, error) {
 	if errors.Is(err, ErrBrokenUTF16) {
 		err = &os.PathError{Op: "read", Path: path, Err: err}
 	}
-	return bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n")), err
+	lineEnd := "\r\n"
+	if !bytes.ContainsRune(text, '\n') {
+		lineEnd = "\r"
+	}
+	return bytes.ReplaceAll(text, []byte(lineEnd), []byte("\n")), err
 }
 
 // PathOfURL returns the file that the path of a file: URL names. On Windows, it removes the slashes before a drive.

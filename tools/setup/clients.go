@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/gregorbroker/gregor/internal/lazyregexp"
+	"github.com/gregorbroker/gregor/internal/textfile"
 )
 
 func folderOf(user string) string {
@@ -36,7 +37,7 @@ func (p *Plan) storedPassword(user string) (string, error) {
 	if user == adminUser {
 		return p.Cluster.adminPassword, nil
 	}
-	stored, err := os.ReadFile(p.path(path.Join(folderOf(user), PasswordFile)))
+	stored, err := textfile.ReadFile(p.path(path.Join(folderOf(user), PasswordFile)))
 	if errors.Is(err, fs.ErrNotExist) {
 		return "", nil
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/gregorbroker/gregor/internal/lazyregexp"
 	"github.com/gregorbroker/gregor/protocol/configs/properties"
 )
 
@@ -95,19 +96,30 @@ func changeList(list, before, after string) string {
 	return strings.Join(items, ",")
 }
 
+var (
+	lineEnd = lazyregexp.New(`\r\n?|\n`)
+	// logicalLine matches a byte order mark, a comment, or a property with its continued lines.
+	logicalLine = lazyregexp.New(`(?s)^\x{feff}|([ \t]*[#!][^\r\n]*|(\\\r\n|\\.|[^\\\r\n])*)(\r\n?|\n)?`)
+)
+
 // withProperty replaces or appends a property in the text of a file. An empty value removes the property.
 func withProperty(text, key, value string) string {
+	end := "\n"
+	if found := lineEnd.FindAllString(text, 1); found != nil {
+		end = found[0]
+	}
 	replacement := ""
 	if value != "" {
-		replacement = set(key, value).text() + "\n"
+		replacement = strings.ReplaceAll(set(key, value).text()+"\n", "\n", end)
 	}
-	if strings.Contains(text, "\r\n") {
-		replacement = strings.ReplaceAll(replacement, "\n", "\r\n")
+	property := regexp.MustCompile(`^[ \t]*` + regexp.QuoteMeta(key) + `[ \t=:]`)
+	if !slices.ContainsFunc(logicalLine.FindAllString(text, -1), property.MatchString) {
+		return strings.TrimSuffix(text, end) + end + replacement
 	}
-	const continuedLines = `(\\\r\n|\\[^\r]|[^\\\n])*\n?`
-	property := regexp.MustCompile(`(?m)^[ \t]*` + regexp.QuoteMeta(key) + `[ \t=:]` + continuedLines)
-	if property.MatchString(text) {
-		return property.ReplaceAllLiteralString(text, replacement)
-	}
-	return strings.TrimSuffix(text, "\n") + "\n" + replacement
+	return logicalLine.ReplaceAllStringFunc(text, func(line string) string {
+		if property.MatchString(line) {
+			return replacement
+		}
+		return line
+	})
 }

@@ -35,6 +35,7 @@ var librdkafkaLine = lazyregexp.New(`(?m)^[ \t]*(?:sasl\.(?:username|password|oa
 // librdkafka literally, as its tools do.
 func ReadClientFile(path string) (map[string]string, error) {
 	return readFile(path, func(text []byte) []byte {
+		text = []byte(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(text))) // ^ matches only after \n
 		text = exported.ReplaceAll(text, []byte("$1$2$3"))
 		return []byte(librdkafkaLine.ReplaceAllStringFunc(string(text), escape))
 	})
