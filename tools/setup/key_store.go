@@ -1,7 +1,6 @@
 package setup
 
 import (
-	"bytes"
 	"crypto"
 	"crypto/x509"
 	"encoding/pem"
@@ -9,7 +8,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/gregorbroker/gregor/internal/textfile"
 	"github.com/gregorbroker/gregor/protocol/tlsconfig"
@@ -80,7 +78,7 @@ func (s keyStore) hasKeyOf(c *x509.Certificate) bool {
 func (s keyStore) isIssuedBy(authorities ...*x509.Certificate) bool {
 	return slices.ContainsFunc(s.chain, func(c *x509.Certificate) bool {
 		return slices.ContainsFunc(authorities, func(a *x509.Certificate) bool {
-			return c.Equal(a) || (bytes.Equal(c.RawIssuer, a.RawSubject) && c.CheckSignatureFrom(a) == nil)
+			return c.Equal(a) || hasSigned(a, c)
 		})
 	})
 }
@@ -98,31 +96,6 @@ func (s keyStore) names() (hosts []string) {
 
 func (s keyStore) lacksHost(host string) bool {
 	return len(s.chain) == 0 || s.chain[0].VerifyHostname(host) != nil
-}
-
-// verify checks the store as a client of the host would, and puts the chain in order. It returns the end of the chain's validity.
-func (s *keyStore) verify(host string, roots []*x509.Certificate, now time.Time) (time.Time, error) {
-	if len(s.chain) == 0 || !s.hasKeyOf(s.chain[0]) {
-		return time.Time{}, errors.New("its files need a certificate and the private key of that certificate")
-	}
-	chains, err := s.chain[0].Verify(x509.VerifyOptions{DNSName: host, Roots: pool(roots), Intermediates: pool(s.chain[1:]), CurrentTime: now})
-	if _, isUnknown := errors.AsType[x509.UnknownAuthorityError](err); isUnknown {
-		err = errors.New("the authority of ca.pem has not signed it: add the intermediate certificates to its file, or correct ca.pem")
-	}
-	if err != nil {
-		return time.Time{}, err
-	}
-	whole := chains[0]
-	s.chain = whole[:max(1, len(whole)-1)] // peers have the root
-	return slices.MinFunc(whole, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }).NotAfter, nil
-}
-
-func pool(certificates []*x509.Certificate) *x509.CertPool {
-	p := x509.NewCertPool()
-	for _, c := range certificates {
-		p.AddCert(c)
-	}
-	return p
 }
 
 // text encodes the key as PKCS #8, the only form that Apache Kafka reads.

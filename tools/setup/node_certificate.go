@@ -13,7 +13,10 @@ import (
 func (p *Plan) planKeyStore(n Node) error {
 	name := path.Join(n.Folder(), KeyStoreFile)
 	present, _ := readKeyStore(p.path(name)) // an unreadable file has no issuer and no host
-	hasOldIssuer := p.Cluster.authorityChange.step >= UseNew && !present.isIssuedBy(p.authority.roots...)
+	step := p.Cluster.authorityChange.step
+	// The operator's new authority may have the same root as the old one, and then accepts the present chain too.
+	takesNewFiles := step == UseNew && p.before.authorityChange.step == AcceptBoth && p.request.Certificates != ""
+	hasOldIssuer := takesNewFiles || (step >= UseNew && !present.isIssuedBy(p.authority.roots...))
 	lacksExternalHost := len(p.request.External) > 0 && slices.ContainsFunc(n.hosts()[1:], present.lacksHost)
 	if p.exists(name) && !p.request.Renew && !hasOldIssuer && !lacksExternalHost {
 		return nil
@@ -42,14 +45,20 @@ func (p *Plan) newKeyStore(n Node) (store keyStore, err error) {
 	if err != nil {
 		return store, err
 	}
+	var verified trustPath
 	for _, host := range n.hosts() {
-		expiry, err := store.verify(host, p.authority.roots, p.request.Now)
-		if err != nil {
+		if verified, err = store.verify(host, p.authority.roots, p.request.Now); err != nil {
 			return store, fmt.Errorf("the certificate of %s cannot be used: %w", n.Host, err)
 		}
-		if p.Expiry.IsZero() || expiry.Before(p.Expiry) {
-			p.Expiry = expiry
-		}
+	}
+	store.chain = verified.served(union(store.chain, p.authority.roots), p.request.Now)
+	if expiry := verified.expiry(); p.Expiry.IsZero() || expiry.Before(p.Expiry) {
+		p.Expiry = expiry
+	}
+	if err := verified.checkRoot(); err != nil && p.needsRoot {
+		return store, fmt.Errorf("%w; if you have no such client, add --force", err)
+	} else if err != nil {
+		p.warn("%v", err)
 	}
 	for _, host := range present.names() {
 		if !slices.Contains(store.names(), host) {

@@ -25,6 +25,7 @@ type Plan struct {
 	before    Cluster
 	named     []int // the ids of the nodes that the request names
 	authority authority
+	needsRoot bool              // a ca.pem without a root would lock out running applications
 	passwords map[string]string // of the users whose password is being rotated
 	inCluster []func(*runningCluster) error
 }

@@ -93,7 +93,7 @@ func (p *Plan) beginAuthority(to []*x509.Certificate) error {
 		to = created
 	} else {
 		// Find unusable certificates now, and not after all applications were restarted.
-		trial := Plan{request: p.request, authority: authority{roots: to}}
+		trial := Plan{request: p.request, authority: authority{roots: to}, needsRoot: !p.request.Force}
 		trial.Cluster.authorityChange.step = UseNew
 		for _, n := range p.Cluster.Nodes {
 			if _, err := trial.newKeyStore(n); err != nil {

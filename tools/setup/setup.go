@@ -4,6 +4,7 @@
 //	node_file     the content of a server.properties
 //	client_files  the content of a client's files
 //	certificates  a new authority, or the operator's certificates
+//	chain         verifies a certificate, and finds its intermediates
 //	rotation      the steps that change the authority and the passwords
 //	recover       rebuilds a lost folder from the files of the nodes
 //	running       asks the running cluster whether a step is safe

@@ -3,7 +3,6 @@ package setup
 import (
 	"crypto/ecdsa"
 	"crypto/x509"
-	"crypto/x509/pkix"
 	"encoding/pem"
 	"fmt"
 	"io/fs"
@@ -214,12 +213,7 @@ func TestRenewalNeedsTheKeyOfTheAuthority(t *testing.T) {
 
 func TestTheOperatorsCertificates(t *testing.T) {
 	s, own := newSite(t), newSite(t)
-	issue := func(signer *keyStore, name string, validity time.Duration) *keyStore {
-		store, err := (&Plan{request: Request{Now: time.Now()}}).issue(signer, &x509.Certificate{Subject: pkix.Name{CommonName: name},
-			DNSNames: []string{name}, IsCA: strings.HasSuffix(name, "ca"), NotAfter: time.Now().Add(validity)})
-		s.must(err)
-		return &store
-	}
+	issue := s.issue
 	save := func(store *keyStore, issuers ...*x509.Certificate) {
 		der, err := x509.MarshalECPrivateKey(store.key.(*ecdsa.PrivateKey))
 		s.must(err)

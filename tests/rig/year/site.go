@@ -156,8 +156,10 @@ func (s *site) companyCertificates() (folder string) {
 	key, err := x509.MarshalPKCS8PrivateKey(id.Key)
 	s.must(err)
 	block := func(kind string, der []byte) []byte { return pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}) }
-	s.write("certs/ca.pem", block("CERTIFICATE", root.Cert.Raw))
 	s.write("certs/127.0.0.1.crt", append(block("CERTIFICATE", id.Cert.Raw), block("CERTIFICATE", issuer.Cert.Raw)...))
 	s.write("certs/127.0.0.1.key", block("PRIVATE KEY", key))
+	s.write("certs/ca.pem", block("CERTIFICATE", issuer.Cert.Raw))
+	s.wantRefusal(setup.Request{Rotate: setup.Authority, Certificates: s.path("certs")}, "lacks the root")
+	s.write("certs/ca.pem", block("CERTIFICATE", root.Cert.Raw))
 	return s.path("certs")
 }

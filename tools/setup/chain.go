@@ -1,0 +1,81 @@
+package setup
+
+import (
+	"bytes"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+)
+
+// trustPath leads from a node's certificate to a trusted authority.
+type trustPath []*x509.Certificate
+
+// verify checks the store as a client of the host would. It prefers a path that ends at a root.
+func (s keyStore) verify(host string, trusted []*x509.Certificate, now time.Time) (trustPath, error) {
+	if len(s.chain) == 0 || !s.hasKeyOf(s.chain[0]) {
+		return nil, errors.New("its files need a certificate and the private key of that certificate")
+	}
+	paths, err := s.chain[0].Verify(x509.VerifyOptions{
+		DNSName: host, Roots: pool(trusted), Intermediates: pool(union(s.chain[1:], trusted)), CurrentTime: now,
+	})
+	if _, isUnknown := errors.AsType[x509.UnknownAuthorityError](err); isUnknown {
+		err = errors.New("the authority of ca.pem has not signed it: " +
+			"add the intermediate certificates to its file, or correct ca.pem")
+	}
+	if err != nil {
+		return nil, err
+	}
+	for _, path := range paths {
+		if isRoot(path[len(path)-1]) {
+			return path, nil
+		}
+	}
+	return paths[0], nil
+}
+
+func (p trustPath) expiry() time.Time {
+	return slices.MinFunc(p, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }).NotAfter
+}
+
+// checkRoot fails for a path that Go and Java accept, but OpenSSL does not.
+func (p trustPath) checkRoot() error {
+	last := p[len(p)-1]
+	if isRoot(last) {
+		return nil
+	}
+	return fmt.Errorf("%s lacks the root certificate, so librdkafka and other clients with OpenSSL cannot connect: "+
+		"append the certificate of %s and its issuers", AuthorityFile, last.Issuer)
+}
+
+// served returns the chain that a node sends: every known intermediate, because a client may trust only a root.
+func (p trustPath) served(known []*x509.Certificate, now time.Time) []*x509.Certificate {
+	chain := slices.Concat(p[:1], slices.DeleteFunc(slices.Clone(p[1:]), isRoot))
+	isNext := func(c *x509.Certificate) bool {
+		isUseful := !isRoot(c) && now.Before(c.NotAfter) && !slices.ContainsFunc(chain, c.Equal)
+		return isUseful && hasSigned(c, chain[len(chain)-1])
+	}
+	for i := slices.IndexFunc(known, isNext); i >= 0; i = slices.IndexFunc(known, isNext) {
+		chain = append(chain, known[i])
+	}
+	return chain
+}
+
+// isRoot checks no signature, because old roots use SHA-1. The key ids reveal a certificate that links two keys of one CA.
+func isRoot(c *x509.Certificate) bool {
+	namesOwnKey := len(c.AuthorityKeyId) == 0 || bytes.Equal(c.AuthorityKeyId, c.SubjectKeyId)
+	return namesOwnKey && bytes.Equal(c.RawIssuer, c.RawSubject)
+}
+
+func hasSigned(issuer, c *x509.Certificate) bool {
+	return bytes.Equal(c.RawIssuer, issuer.RawSubject) && c.CheckSignatureFrom(issuer) == nil
+}
+
+func pool(certificates []*x509.Certificate) *x509.CertPool {
+	p := x509.NewCertPool()
+	for _, c := range certificates {
+		p.AddCert(c)
+	}
+	return p
+}

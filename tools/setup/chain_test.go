@@ -1,0 +1,75 @@
+package setup
+
+import (
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+func (s site) issue(signer *keyStore, name string, validity time.Duration) *keyStore {
+	p := Plan{request: Request{Now: time.Now()}}
+	store, err := p.issue(signer, &x509.Certificate{Subject: pkix.Name{CommonName: name}, DNSNames: []string{name},
+		IsCA: strings.HasSuffix(name, "ca"), NotAfter: time.Now().Add(validity)})
+	s.must(err)
+	return &store
+}
+
+func (s site) save(name string, store *keyStore, issuers ...*x509.Certificate) {
+	text, err := store.text()
+	s.must(err)
+	s.write(name, text+encodeCertificates(issuers))
+}
+
+func TestANodeSendsAllIntermediates(t *testing.T) {
+	own := newSite(t)
+	root := own.issue(nil, "root-ca", time.Hour)
+	policy := own.issue(root, "policy-ca", time.Hour)
+	issuing := own.issue(policy, "issuing-ca", time.Hour)
+	own.save("issuing.key", issuing)
+	middle := slices.Concat(issuing.chain, policy.chain)
+	all := slices.Concat(root.chain, middle)
+	for name, c := range map[string]struct {
+		trusted, appended []*x509.Certificate
+		key               string
+	}{
+		"in both files":  {trusted: all, appended: all},
+		"only in ca.pem": {trusted: all},
+		"issued by init": {trusted: all, key: filepath.Join(own.dir, "issuing.key")},
+		"without a root": {trusted: issuing.chain, appended: middle},
+	} {
+		own.write(AuthorityFile, encodeCertificates(c.trusted))
+		own.save("a.pem", own.issue(issuing, "a", time.Hour), c.appended...)
+		s := newSite(t)
+		p := s.run(Request{Combined: hosts("a"), Certificates: own.dir, AuthorityKey: c.key})
+		if got := s.store("a/node.pem").chain[1:]; !slices.EqualFunc(got, middle, (*x509.Certificate).Equal) {
+			t.Errorf("%s: node.pem has %d intermediates, want both in their order", name, len(got))
+		}
+		if warns := strings.Contains(fmt.Sprint(p.Warnings), "lacks the root"); warns == isRoot(c.trusted[0]) {
+			t.Errorf("%s: got the warnings %q", name, p.Warnings)
+		}
+	}
+}
+
+func TestARotationBelowOneRootReplacesTheCertificates(t *testing.T) {
+	s, own := newSite(t), newSite(t)
+	s.run(Request{Combined: hosts("a")})
+	root := own.issue(nil, "root-ca", time.Hour)
+	for _, name := range hosts("first-ca second-ca") {
+		issuing := own.issue(root, name, time.Hour)
+		own.save("a.pem", own.issue(issuing, "a", time.Hour))
+		own.write(AuthorityFile, encodeCertificates(slices.Concat(issuing.chain, root.chain)))
+		for _, step := range allSteps {
+			r := stepOf(Authority, step)
+			r.Certificates = own.dir
+			s.run(r)
+		}
+		if got := s.store("a/node.pem").chain[0].Issuer.CommonName; got != name {
+			t.Errorf("the node's issuer is %s, want %s", got, name)
+		}
+	}
+}
