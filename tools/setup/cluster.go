@@ -23,6 +23,8 @@ type Cluster struct {
 	adminPassword, metricsToken string
 	nodeLogin                   nodeLogin
 	authorityChange             authorityChange
+	// oldPasswords are kept by user during a rotation, so that the rotation can be cancelled.
+	oldPasswords map[string]string
 }
 
 // Brokers returns the nodes with the broker role.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"math"
 	"os"
 	"path/filepath"
@@ -18,6 +19,8 @@ import (
 	"github.com/gregorbroker/gregor/storage/vfs"
 	"github.com/gregorbroker/gregor/tools/human"
 )
+
+const oldPasswordPrefix = "old.password."
 
 // text returns the content of cluster.properties.
 func (c Cluster) text() string {
@@ -34,6 +37,9 @@ func (c Cluster) text() string {
 	if a := c.authorityChange; a.step != Complete {
 		f = append(f, set("authority.step", a.step),
 			set("authority.from", encodeCertificates(a.from)), set("authority.to", encodeCertificates(a.to)))
+	}
+	for _, user := range slices.Sorted(maps.Keys(c.oldPasswords)) {
+		f = append(f, set(oldPasswordPrefix+user, c.oldPasswords[user]))
 	}
 	var order []int
 	for _, n := range c.Nodes {
@@ -146,6 +152,12 @@ func (c *Cluster) parseRotations(props map[string]string) (err error) {
 			err = fmt.Errorf("%s is no number from 0 to %d", key, limit)
 		}
 		return n
+	}
+	c.oldPasswords = map[string]string{}
+	for key, password := range props {
+		if user, isPassword := strings.CutPrefix(key, oldPasswordPrefix); isPassword {
+			c.oldPasswords[user] = password
+		}
 	}
 	c.nodeLogin.second = strings.TrimSpace(props["node.password.second"])
 	c.nodeLogin.revision = number("node.password.revision", math.MaxInt32)

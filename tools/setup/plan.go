@@ -17,6 +17,7 @@ type Plan struct {
 	Added    []Node
 	Removed  []Node
 	Step     Step // that the requested rotation has reached
+	IsIdle   bool // no rotation was under way that the request could finish or cancel
 	Changes  []Change
 	Warnings []string
 	Expiry   time.Time // of the first of the written certificates; zero if there is none

@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"slices"
 	"time"
 
 	"github.com/gregorbroker/gregor/internal/lazyregexp"
@@ -22,6 +23,8 @@ type Request struct {
 	Renew                          bool
 	Rotate                         string // the secret whose rotation takes its next step, or ""
 	ClientsReady                   bool   // the applications use the files of the rotation's first step
+	Finish                         bool   // take only the last step of the rotation
+	Cancel                         bool   // undo the first step of the rotation
 	Recover                        bool   // the folder has only the files of the nodes
 	Force                          bool   // skip the checks of the running cluster
 	Now                            time.Time
@@ -51,6 +54,10 @@ func (r Request) check() error {
 		return human.Usage("--rotate %s: name the application with --client", ClientPassword)
 	case r.ClientsReady && !waitsForClients:
 		return human.Usage("--clients-ready belongs to --rotate %s, %s or %s", Authority, AdminPassword, ClientPassword)
+	case r.Cancel && (!rotates || r.Finish):
+		return human.Usage("--cancel needs --rotate with the secret, and no --finish")
+	case r.Finish && !slices.Contains(secretsOfNodes, r.Rotate):
+		return human.Usage("--finish belongs to --rotate %s or %s", Authority, NodePassword)
 	case r.Force && !asksCluster:
 		return human.Usage("--force belongs to --rotate, --remove or --recover")
 	}

@@ -19,6 +19,9 @@ const (
 	ClientPassword = "client-password"
 )
 
+// secretsOfNodes are rotated in three steps, which cluster.properties stores.
+var secretsOfNodes = []string{Authority, NodePassword}
+
 // Step is the state of a rotation. Nodes whose steps differ by one accept each other, so the files of a step can be
 // copied in any order. The next step is written only when all nodes use them.
 //
@@ -43,6 +46,15 @@ func (c Cluster) steps() map[string]Step {
 
 // rotate takes the next step of the requested rotation.
 func (p *Plan) rotate() error {
+	switch step, isOfNodes := p.before.steps()[p.request.Rotate]; {
+	case p.request.Cancel && isOfNodes:
+		return p.cancelOnNodes(step)
+	case p.request.Finish && step == Complete:
+		p.IsIdle = true
+		return nil
+	case p.request.Finish && step != DropOld:
+		return fmt.Errorf("the rotation is only at step %d of %d: continue it without --finish", step, DropOld)
+	}
 	switch p.request.Rotate {
 	case Authority:
 		return p.rotateAuthority()
@@ -58,7 +70,7 @@ func (p *Plan) rotate() error {
 }
 
 func (p *Plan) warnOfRotations() {
-	for _, secret := range []string{Authority, NodePassword} {
+	for _, secret := range secretsOfNodes {
 		if step := p.Cluster.steps()[secret]; step != Complete && secret != p.request.Rotate {
 			p.warn("a rotation is unfinished after step %d: continue it with --rotate %s", step, secret)
 		}

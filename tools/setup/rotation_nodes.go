@@ -99,17 +99,7 @@ func (p *Plan) rotateNodePassword() error {
 	if err != nil {
 		return err
 	}
-	err = p.checkNodes(func(n Node, c extensions.Credentials) error {
-		if revision, _ := strconv.Atoi(c.LoginRevision); revision > l.revision {
-			return errors.New("has a newer login than this folder: copy nothing from here; use the newest folder, " +
-				"or --recover a new one")
-		}
-		if c.LoginRevision != l.label() {
-			return p.notCopied(n, NodeFile)
-		}
-		return nil
-	})
-	if err != nil {
+	if err := p.checkNodes(p.usesLogin); err != nil {
 		return err
 	}
 	l.step = l.step.next()
@@ -124,6 +114,19 @@ func (p *Plan) rotateNodePassword() error {
 		return nil
 	}
 	l.revision++
+	return nil
+}
+
+// usesLogin compares a running node with the login of its folder.
+func (p *Plan) usesLogin(n Node, c extensions.Credentials) error {
+	l := p.Cluster.nodeLogin
+	if revision, _ := strconv.Atoi(c.LoginRevision); revision > l.revision {
+		return errors.New("has a newer login than this folder: copy nothing from here; use the newest folder, " +
+			"or --recover a new one")
+	}
+	if c.LoginRevision != l.label() {
+		return p.notCopied(n, NodeFile)
+	}
 	return nil
 }
 

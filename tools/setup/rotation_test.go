@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/gregorbroker/gregor/protocol/sasl"
 )
 
 // These tests have no running cluster, so they force each step. tests/rig/year has the checks of the nodes.
@@ -186,4 +188,49 @@ func TestRecoveryFindsTheNodesAndAnUnfinishedRotation(t *testing.T) {
 	}
 	s.refuses(Request{Recover: true}, "exists")
 	newSite(t).refuses(Request{Recover: true}, "of every broker and controller")
+}
+
+func TestTheLastCommandBeginsNoRotation(t *testing.T) {
+	for _, secret := range secretsOfNodes {
+		s := newSite(t)
+		s.run(Request{Combined: hosts("a")})
+		finish := Request{Rotate: secret, Finish: true, Force: true}
+		s.run(stepOf(secret, AcceptBoth))
+		s.refuses(finish, "only at step 1")
+		s.run(stepOf(secret, UseNew))
+		s.refuses(Request{Rotate: secret, Cancel: true}, "may use the new secret")
+		s.run(stepOf(secret, DropOld))
+		if p := s.run(finish); p.IsIdle || p.Step != Complete {
+			t.Errorf("%s: the rotation was not finished", secret)
+		}
+		if p := s.run(finish); !p.IsIdle || len(p.Changes) > 0 {
+			t.Errorf("%s: the repeated command has changed %d files", secret, len(p.Changes))
+		}
+	}
+}
+
+func TestAnInterruptedCancellationRestoresTheFiles(t *testing.T) {
+	for _, secret := range secretsOfNodes {
+		s := newSite(t)
+		s.run(Request{Combined: hosts("a b"), Clients: hosts("app")})
+		before := s.files()
+		delete(before, ClusterFile)
+		s.run(stepOf(secret, AcceptBoth))
+		cancel := Request{Rotate: secret, Cancel: true}
+		p, err := s.plan(cancel)
+		s.must(err)
+		p.Changes = p.Changes[:1]
+		s.must(p.Write())
+		s.run(cancel)
+		after := s.files()
+		for name, want := range before {
+			if got := strings.ReplaceAll(after[name], " "+sasl.RevisionOption+`="3"`, ""); got != want {
+				t.Errorf("%s: %s has changed:\n%s", secret, name, got)
+			}
+		}
+		s.run(Request{Renew: true})
+		if !s.run(cancel).IsIdle || s.run(stepOf(secret, AcceptBoth)).Step != AcceptBoth {
+			t.Errorf("%s: the cancelled rotation is still under way", secret)
+		}
+	}
 }

@@ -49,6 +49,16 @@ func (u storedUsers) second(l login) (exists, matches bool) {
 	return false, false
 }
 
+// isFirst reports whether the login has the password from before a rotation.
+func (u storedUsers) isFirst(l login) bool {
+	for mechanism, first := range u[l.user] {
+		if sasl.Hashes[mechanism].Matches(first, l.password) {
+			return true
+		}
+	}
+	return false
+}
+
 // rotatePasswords gives users a second password, or makes that their only one. The cluster stores the state.
 func (p *Plan) rotatePasswords(names ...string) error {
 	if !p.request.ClientsReady {
@@ -73,23 +83,39 @@ func (p *Plan) rotatePassword(users storedUsers, name string) error {
 		return err
 	case users[name] == nil && name != adminUser:
 		return fmt.Errorf("the cluster has no user %s: for a new application, leave out --rotate", name)
+	case p.request.Cancel:
+		return p.cancelPassword(users, l)
 	case p.request.ClientsReady && !isInFolder:
 		return fmt.Errorf("no new password of %s waits in this folder: to begin a rotation, leave out --clients-ready", name)
 	case p.request.ClientsReady:
-		p.inCluster = append(p.inCluster, func(c *runningCluster) error { return c.setPassword(l, false) })
+		p.keepOnly(l)
 	case isInFolder: // the first step is repeated
 	case hasSecond && !p.request.Force && !p.request.Recover:
 		return fmt.Errorf("%s has a second password that %s lacks: copy that folder back from the application, "+
 			"or end that password with --force", name, p.path(folderOf(name)))
 	default:
+		if users.isFirst(l) {
+			p.Cluster.oldPasswords[name] = l.password
+		}
 		l.password = rand.Text()
 		p.inCluster = append(p.inCluster, func(c *runningCluster) error { return c.addPassword(l, users[name]) })
 	}
-	p.passwords[name] = l.password
-	if name == adminUser {
+	p.handOut(l)
+	return nil
+}
+
+// handOut puts a password into its user's files.
+func (p *Plan) handOut(l login) {
+	p.passwords[l.user] = l.password
+	if l.user == adminUser {
 		p.Cluster.adminPassword = l.password
 	}
-	return nil
+}
+
+// keepOnly revokes the user's other password.
+func (p *Plan) keepOnly(l login) {
+	delete(p.Cluster.oldPasswords, l.user)
+	p.inCluster = append(p.inCluster, func(c *runningCluster) error { return c.setPassword(l, false) })
 }
 
 // addPassword stores a second password, with the salts of the user's present credentials.

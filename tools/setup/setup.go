@@ -15,6 +15,7 @@ package setup
 
 import (
 	"fmt"
+	"maps"
 	"path"
 	"path/filepath"
 	"slices"
@@ -56,7 +57,7 @@ func NewPlan(r Request) (*Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	if step := p.before.steps()[r.Rotate]; step != Complete {
+	if step := p.before.steps()[r.Rotate]; step != Complete && !r.Cancel {
 		interrupted := *p
 		interrupted.Step = step
 		if err := interrupted.planFiles(); err != nil || len(interrupted.Changes) > 0 {
@@ -92,6 +93,8 @@ func openFolder(r Request) (*Plan, error) {
 		return nil, err
 	}
 	p := &Plan{request: r, before: before, Cluster: before, IsNew: len(before.Nodes) == 0, passwords: map[string]string{}}
+	p.Cluster.oldPasswords = map[string]string{}
+	maps.Copy(p.Cluster.oldPasswords, before.oldPasswords)
 	if p.Removed, err = p.Cluster.remove(r.Remove); err != nil {
 		return nil, err
 	}
@@ -110,9 +113,13 @@ func openFolder(r Request) (*Plan, error) {
 }
 
 func (p *Plan) planFiles() error {
-	text, isRotation := p.Cluster.text(), p.request.Rotate != ""
+	text := p.Cluster.text()
+	if p.request.Cancel {
+		text = p.Cluster.withoutRotation(p.request.Rotate).text()
+	}
+	takesStep := p.request.Rotate != "" && !p.request.Cancel
 	hasChanged := !p.IsNew && (text != p.before.text() || p.request.Recover)
-	if hasChanged && isRotation { // first, see Step
+	if hasChanged && takesStep { // first, see Step
 		p.put(ClusterFile, text)
 	}
 	if p.Cluster.Secure {
@@ -130,7 +137,7 @@ func (p *Plan) planFiles() error {
 		return err
 	}
 	p.planAuthorityKeys()
-	if hasChanged && !isRotation { // last, so that a repeated run still updates the other files
+	if hasChanged && !takesStep { // last, so that a repeated run still updates the other files
 		p.put(ClusterFile, text)
 	}
 	return nil

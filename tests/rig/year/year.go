@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"os"
+	"regexp"
 	"strings"
 	"syscall"
 
@@ -19,6 +20,7 @@ const loginRefused = "refuses the user or the password"
 func Live(w World, dir string, connect conn.ConnectFunc) (adminFile string) {
 	s := &site{World: w, dir: dir, connect: connect}
 	s.found()
+	s.cancelRotations()
 	s.rotateClientPassword()
 	s.rotateNodePassword()
 	s.addSecondAddresses()
@@ -68,6 +70,41 @@ func (s *site) complete(r setup.Request) {
 		s.Fatalf("the rotation of %s is at step %d, want its end", r.Rotate, step)
 	}
 	s.check()
+}
+
+func (s *site) wantRotations(pattern string) {
+	rotations, err := setup.Rotations(setup.Request{Folder: s.path("prod"), Connect: s.connect})
+	s.must(err)
+	if got := fmt.Sprintf("%+v", rotations); !regexp.MustCompile("(?s)" + pattern).MatchString(got) {
+		s.Fatalf("the rotations are %s, want %s", got, pattern)
+	}
+}
+
+// cancelRotations cancels first steps whose files have reached one broker and one client.
+func (s *site) cancelRotations() {
+	ofClient := setup.Request{Rotate: setup.ClientPassword, Clients: []string{"app"}}
+	requests := []setup.Request{ofClient, {Rotate: setup.Authority}, {Rotate: setup.NodePassword}}
+	for _, r := range requests {
+		s.init(r)
+	}
+	s.copyTo(s.cluster.Brokers()[0], nodeFiles...)
+	s.copy("prod/clients/app", "new", setup.JavaFile)
+	s.wantRotations(`authority.*ca.pem yet.*node-password.*properties yet.*User:app Step:1 IsCancelled:false`)
+	for _, r := range requests {
+		r.Cancel = true
+		s.init(r)
+	}
+	for _, n := range s.cluster.Nodes {
+		s.copyTo(n, nodeFiles...)
+	}
+	s.wantRotations(`^..Secret:client-password.*IsCancelled:true`)
+	s.await("new", noError, "topic", "list")
+	ofClient.Cancel = true
+	ofClient.ClientsReady = true
+	s.complete(ofClient)
+	s.await("new", loginRefused, "topic", "list")
+	s.await("prod/clients/app", noError, "topic", "list")
+	s.wantRotations(`^..$`)
 }
 
 func (s *site) rotateAuthority(certificates string) {

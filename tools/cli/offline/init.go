@@ -15,6 +15,7 @@ import (
 // InitCommand returns gregor init.
 func InitCommand() *cobra.Command {
 	var r setup.Request
+	var showsStatus bool
 	cmd := &cobra.Command{
 		Use:   "init FOLDER",
 		Short: "Generate a secure cluster's configuration; add nodes and rotate secrets",
@@ -28,9 +29,9 @@ four ports instead, so that one machine can run several nodes.
 
 Run it again with the same FOLDER to change the cluster. It keeps your edits, and says what to copy.
 
---rotate replaces a secret without a restart of a node, in steps: repeat the command until it says
-that the rotation is complete. It refuses a step until every node has taken the one before.
-Only --rotate, --remove and --recover connect to the cluster.`,
+--rotate replaces a secret without a restart of a node, in steps. Each step prints the next
+command, and is refused until every node has taken the one before.
+Only --rotate, --status, --remove and --recover connect to the cluster.`,
 		Example: `  gregor init prod --controllers c1,c2,c3 --brokers b1,b2,b3
   gregor init small --nodes a,b,c --racks a=zone-1,b=zone-2,c=zone-3 --data /mnt/disk/gregor
   gregor init trial --nodes localhost:19092,localhost:19102,localhost:19112
@@ -53,6 +54,9 @@ Only --rotate, --remove and --recover connect to the cluster.`,
 			}
 			r.Folder = args[0]
 			r.Now = time.Now()
+			if showsStatus {
+				return printRotations(cmd, r)
+			}
 			return runInit(cmd, r)
 		},
 	}
@@ -76,6 +80,9 @@ Only --rotate, --remove and --recover connect to the cluster.`,
 			"or client-password with --client")
 	fl.BoolVar(&r.ClientsReady, "clients-ready", false,
 		"with --rotate: confirm that all clients run with the files of the first step")
+	fl.BoolVar(&r.Finish, "finish", false, "with --rotate: check the last step on the nodes, and never begin a rotation")
+	fl.BoolVar(&r.Cancel, "cancel", false, "with --rotate: undo the first step, and keep the old secret")
+	fl.BoolVar(&showsStatus, "status", false, "show the unfinished rotations and their next commands")
 	fl.BoolVar(&r.Recover, "recover", false,
 		"rebuild a lost FOLDER from the nodes' files, which you have copied to FOLDER/HOST")
 	fl.BoolVar(&r.Force, "force", false,

@@ -48,11 +48,16 @@ func (r initReport) asAdmin() string {
 func (r initReport) say(format string, args ...any) { fmt.Fprintf(r.out, format+"\n", args...) }
 
 func (r initReport) printChanges(dryRun bool) error {
+	if dryRun && r.request.ClientsReady && r.request.Rotate != setup.Authority {
+		revoked := "old"
+		if r.request.Cancel {
+			revoked = "new"
+		}
+		r.say("The cluster would refuse the %s password.", revoked)
+	}
 	if len(r.Changes) == 0 {
-		if !r.request.ClientsReady {
+		if !r.request.ClientsReady && !r.IsIdle {
 			r.say("%s has all these files already.", r.path())
-		} else if dryRun {
-			r.say("The cluster would refuse the old password.")
 		}
 		return nil
 	}

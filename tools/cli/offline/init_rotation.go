@@ -3,6 +3,9 @@ package offline
 import (
 	"strings"
 
+	"github.com/spf13/cobra"
+
+	"github.com/gregorbroker/gregor/tools/human"
 	"github.com/gregorbroker/gregor/tools/setup"
 )
 
@@ -41,26 +44,76 @@ var rotationSteps = map[string]map[setup.Step]string{
 const passwordRotated = "The rotation is complete: the old password is refused. " +
 	"Connections that are already open continue."
 
+// cancelSteps replace rotationSteps with --cancel.
+var cancelSteps = map[setup.Step]string{
+	setup.AcceptBoth: "The files contain the old password again, and the cluster still accepts both.\n" +
+		"Copy the updated files to all that have got the new password, and restart those applications.",
+	setup.Complete: "The rotation is cancelled, and the old secret stays in use. " +
+		"Copy each updated file to its machine. No node needs a restart.",
+}
+
+// printRotations is gregor init --status.
+func printRotations(cmd *cobra.Command, r setup.Request) error {
+	if cmd.Flags().NFlag() > 1 {
+		return human.Usage("--status shows all rotations, and takes no other flag")
+	}
+	rotations, err := setup.Rotations(r)
+	report := initReport{out: cmd.OutOrStdout(), request: r}
+	if len(rotations) == 0 && err == nil {
+		report.say("No rotation is under way.")
+	}
+	for _, rotation := range rotations {
+		report.Plan = &setup.Plan{Step: rotation.Step}
+		report.request.Rotate = rotation.Secret
+		report.request.Clients = []string{human.Text(rotation.User)}
+		report.request.Cancel = rotation.IsCancelled
+		report.say("%s:", strings.TrimSpace(rotation.Secret+" "+human.Text(rotation.User)))
+		report.printRotation()
+		if rotation.Obstacle != nil {
+			report.say("The next step must wait:\n  %s", strings.ReplaceAll(rotation.Obstacle.Error(), "\n", "\n  "))
+		}
+		report.say("")
+	}
+	return err
+}
+
 func (r initReport) printRotation() {
-	secret := r.request.Rotate
 	if len(r.Changes) > 0 {
 		r.say("")
 	}
-	r.say("%s", rotationSteps[secret][r.Step])
+	switch {
+	case r.IsIdle:
+		r.say("No rotation of the %s is under way.", r.request.Rotate)
+	case r.request.Cancel:
+		r.say("%s", cancelSteps[r.Step])
+	default:
+		r.say("%s", rotationSteps[r.request.Rotate][r.Step])
+	}
 	if r.Step == setup.Complete {
 		return
 	}
-	flags := ""
-	if secret == setup.ClientPassword {
-		flags = " --client " + strings.Join(r.request.Clients, ",")
+	if r.Step == setup.AcceptBoth && !r.request.Cancel && !r.request.Recover {
+		r.say("--cancel undoes this step.")
 	}
-	if r.Step == setup.AcceptBoth && secret != setup.NodePassword {
-		flags += r.certificateFlags() + " --clients-ready"
-	}
-	r.say("Then continue:\n  gregor init %s --rotate %s%s", r.path(), secret, flags)
+	r.say("Then continue:\n  gregor init %s --rotate %s%s", r.path(), r.request.Rotate, r.flagsOfNextStep())
 	if r.writes(setup.OldAuthorityKeyFile) {
 		r.say("This cluster no longer needs %s.", r.path(setup.OldAuthorityKeyFile))
 	}
+}
+
+func (r initReport) flagsOfNextStep() (flags string) {
+	if r.request.Rotate == setup.ClientPassword {
+		flags = " --client " + strings.Join(r.request.Clients, ",")
+	}
+	switch {
+	case r.request.Cancel:
+		flags += " --cancel --clients-ready"
+	case r.Step == setup.DropOld:
+		flags += " --finish"
+	case r.Step == setup.AcceptBoth && r.request.Rotate != setup.NodePassword:
+		flags += r.certificateFlags() + " --clients-ready"
+	}
+	return flags
 }
 
 // certificateFlags returns the flags with which a later run gets the operator's certificates too.
