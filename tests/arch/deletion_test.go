@@ -27,6 +27,7 @@ var withoutReason = map[string]int{
 	"tools/setup: os.Remove": 1,
 	// The temporary folder of gregor run and gregor chaos.
 	"tools/cli/child: os.RemoveAll": 1,
+	"tools/cli/child: os.WriteFile": 1,
 	// The JUnit report that the user has named.
 	"tools/cli/chaoscmd: os.WriteFile": 2,
 	// The certificates, the lock and the temporary folders of nodes inside another program.

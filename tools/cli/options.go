@@ -48,7 +48,7 @@ func (o *Options) Register(cmd *cobra.Command) {
 	f := cmd.PersistentFlags()
 	f.StringSliceVarP(&o.Brokers, "bootstrap-server", "b", nil, "bootstrap `brokers`: host:port, comma separated (default "+DefaultBroker+")")
 	f.StringVar(&o.Config, "command-config", "", "`file` of a Java or librdkafka client with security.protocol, ssl.* and sasl.* properties, and bootstrap.servers")
-	f.StringVarP(&o.Profile, "profile", "p", os.Getenv("GREGOR_PROFILE"), "`name` of a cluster: its command-config is gregor/NAME.properties in your configuration folder, ~/.config on Linux (default $GREGOR_PROFILE)")
+	f.StringVarP(&o.Profile, "profile", "p", defaultProfile(), "`name` of a cluster: its command-config is gregor/NAME.properties in your configuration folder, ~/.config on Linux (default $GREGOR_PROFILE)")
 	f.StringVarP(&o.Output, "output", "o", "text", "text or json")
 }
 

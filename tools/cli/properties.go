@@ -34,7 +34,7 @@ func (o *Options) file() string {
 	if _, embedded := o.given(); embedded {
 		return ""
 	}
-	return o.Config
+	return cmp.Or(o.Config, o.defaultFile())
 }
 
 // missingProfile explains a number too, because -p means partitions in rpk and kcat.
@@ -86,7 +86,7 @@ func (o *Options) UserName() string {
 }
 
 // chooseBrokers sets o.Brokers to the addresses of the command line, or else to those of bootstrap.servers. It uses
-// DefaultBroker only if nothing shows that the user means another cluster.
+// defaultBrokers only if nothing shows that the user means another cluster.
 func (o *Options) chooseBrokers(props map[string]string, unknown []string) (err error) {
 	servers, named := props["bootstrap.servers"]
 	misspelled := slices.ContainsFunc(unknown, regexp.MustCompile(`(?i)bootstrap|broker|server`).MatchString)
@@ -106,9 +106,9 @@ func (o *Options) chooseBrokers(props map[string]string, unknown []string) (err 
 		}
 		return human.Usage("%s", text)
 	default:
-		o.Brokers = []string{DefaultBroker}
+		o.Brokers, err = defaultBrokers()
 	}
-	return nil
+	return err
 }
 
 var (

@@ -61,7 +61,7 @@ func TestChaosFeedsAndRestartsItsCommand(t *testing.T) {
 	rig.Must(t, os.WriteFile(examples, []byte(`{"key": "ann", "value": "order {{n}}."}`), 0o600))
 	// The first start fails before any fault, the second one is killed, and the third one exits.
 	const script = `echo >> "$1"; case $(($(wc -l < "$1"))) in
-		1) "$0" consume orders --follow -b "$KAFKA_BROKERS" | head -n 1; exit 7;;
+		1) GREGOR_PROFILE=absent "$0" consume orders --follow | head -n 1; exit 7;;
 		2) exec "$0" consume orders --follow -b "$KAFKA_BROKERS";; esac`
 	p := launchChaos(t, "--restart", "--feed", "orders="+examples, "--feed-input", "json", "--",
 		"sh", "-c", script, rig.Binary(t), examples+".starts")

@@ -71,11 +71,12 @@ func (s *shellSession) hasFiles() bool {
 
 func TestRunGivesItsCommandAClusterAndPassesItsStatusOn(t *testing.T) {
 	t.Parallel()
-	const command = `"$0" produce orders -b "$KAFKA_BOOTSTRAP_SERVERS" >/dev/null 2>&1
-		"$0" consume orders -b "$KAFKA_BROKERS" 2>/dev/null; echo "$TMPDIR $SCHEMA_REGISTRY_URL"; exit 7`
-	s := startShell(t, false, `echo hello | "$0" run --nodes 3 --topic orders:6 -- sh -c "$1" "$0"`, command)
+	const command = `"$0" produce orders >/dev/null 2>&1
+		"$0" consume orders 2>/dev/null; echo "$TMPDIR $SCHEMA_REGISTRY_URL"; exit 7`
+	s := startShell(t, false, `export GREGOR_PROFILE=absent
+		echo hello | "$0" run --nodes 3 --topic orders:6 --tls --user 'ann:a\ä"' -- sh -c "$1" "$0"`, command)
 	s.AwaitExit(7)
-	s.AwaitOutput("hello\n" + s.temp + " http://127.0.0.1:")
+	s.AwaitOutput("hello\n" + s.temp + " https://127.0.0.1:")
 	if s.hasFiles() || s.Stderr.String() != "" {
 		t.Errorf("want no file and no message, got files: %v, and %q", s.hasFiles(), &s.Stderr)
 	}

@@ -174,7 +174,12 @@ func (f *flags) test(ctx context.Context, o chaos.Options, app *application) (_ 
 	defer func() { err = errors.Join(err, run.Close()) }()
 	addresses := strings.Join(run.Addrs(), ",")
 	run.Say("seed %d; the cluster is at %s, and the faults begin with the first record", o.Seed, addresses)
-	app.guard, app.variables = guard, append(child.AddressVariables(addresses), announceVariables(run)...)
+	variables, err := guard.ClusterVariables(addresses, "schema.registry.url="+run.RegistryURL)
+	if err != nil {
+		return judge.Report{}, err
+	}
+	app.guard = guard
+	app.variables = append(variables, announceVariables(run)...)
 	if err := app.start(); err != nil {
 		return judge.Report{}, err
 	}

@@ -1,6 +1,7 @@
 // Package child runs the application of gregor run and gregor chaos, and makes sure that nothing of it is left.
 //
 //	process     starts and ends the command
+//	cluster     tells the command where the temporary cluster is
 //	guard       a second process, which cleans up if gregor is killed
 //	group_*     the command with the processes that it has started
 //	parent_*    notices the end of gregor's own parent
@@ -38,15 +39,6 @@ func (e StatusError) Error() string {
 		return fmt.Sprintf("the command exited with status %d", e.Status)
 	}
 	return e.Err.Error()
-}
-
-// AddressVariables returns the variables that most applications, those of Node.js, and Spring Boot read.
-func AddressVariables(bootstrapServers string) []string {
-	return []string{
-		"KAFKA_BOOTSTRAP_SERVERS=" + bootstrapServers,
-		"KAFKA_BROKERS=" + bootstrapServers,
-		"SPRING_KAFKA_BOOTSTRAP_SERVERS=" + bootstrapServers,
-	}
 }
 
 // Mode says whether a command gets the keys of gregor's terminal, such as Ctrl+C.

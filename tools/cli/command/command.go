@@ -76,3 +76,6 @@ func JSON[T any](w io.Writer, list []T) error {
 	}
 	return nil
 }
+
+// RunConfigVariable names the client file of the temporary cluster, under gregor run and gregor chaos.
+const RunConfigVariable = "GREGOR_RUN_CONFIG"

@@ -50,7 +50,9 @@ func runApplication(
 	}
 	cmd := exec.Command(args[0], args[1:]...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
-	cmd.Env = addressesOf(c).variables()
+	if cmd.Env, err = addressesOf(c).variables(guard, o.Users); err != nil {
+		return ending{}, err
+	}
 	p, err := guard.Start(cmd, child.Foreground)
 	if errors.Is(err, exec.ErrNotFound) || errors.Is(err, os.ErrNotExist) {
 		return ending{status: notFoundStatus}, err
@@ -85,12 +87,23 @@ func untilSignal(ctx context.Context, signals <-chan os.Signal, endsAtKeys bool)
 	}
 }
 
-func (a addresses) variables() []string {
-	all := append(child.AddressVariables(a.BootstrapServers), "SCHEMA_REGISTRY_URL="+a.SchemaRegistryURL)
+// variables let gregor's own commands log in as the first user.
+func (a addresses) variables(guard *child.Guard, users []cluster.User) ([]string, error) {
+	variables := []string{"SCHEMA_REGISTRY_URL=" + a.SchemaRegistryURL}
+	var security []string
+	protocol := "PLAINTEXT"
 	if a.CAFile != "" {
-		all = append(all, "KAFKA_SSL_CA_LOCATION="+a.CAFile)
+		protocol = "SSL"
+		security = append(security, "ssl.ca.location="+a.CAFile)
+		variables = append(variables, "KAFKA_SSL_CA_LOCATION="+a.CAFile)
 	}
-	return all
+	if len(users) > 0 {
+		protocol = "SASL_" + protocol
+		security = append(security,
+			"sasl.mechanism=SCRAM-SHA-512", "sasl.username="+users[0].Name, "sasl.password="+users[0].Password)
+	}
+	ofCluster, err := guard.ClusterVariables(a.BootstrapServers, append(security, "security.protocol="+protocol)...)
+	return append(variables, ofCluster...), err
 }
 
 // awaitExit returns when all processes have exited, or have had their time after one SIGTERM.

@@ -44,6 +44,7 @@ func Command(version string) *cobra.Command {
 		Short: "Run tests with a temporary cluster",
 		Long: `Starts a cluster with temporary data on free ports, runs the command, and passes its exit code on. The
 command gets KAFKA_BOOTSTRAP_SERVERS, KAFKA_BROKERS, SPRING_KAFKA_BOOTSTRAP_SERVERS and SCHEMA_REGISTRY_URL.
+gregor's own commands use this cluster and its first user, unless their arguments name another cluster.
 The data and the command's processes are removed at the end, also if gregor or its parent is killed.
 Only a kill of the whole process tree leaves gregor-run-* in the temporary folder. On Linux and macOS,
 daemons such as Gradle's go on running. Under nohup, gregor outlives its parent.
