@@ -23,7 +23,7 @@ var (
 // ClusterOptions describe the cluster that [StartCluster] starts. The zero value is one node.
 type ClusterOptions struct {
 	// Nodes is the number of brokers; 0 means 1. They have the ids 1 to Nodes. Each is also a controller, unless
-	// Controllers is set.
+	// Controllers is set. A failover needs a majority of the controllers, so two survive no failure.
 	Nodes int
 
 	// Controllers is the number of nodes that are only controllers. Their ids follow those of the brokers.

@@ -29,6 +29,9 @@ import (
 // ErrClosed is gregor.ErrClosed.
 var ErrClosed = errors.New("the cluster is closed")
 
+// TwoVotersWarning explains why a cluster with two controllers elects no leader after a fault.
+const TwoVotersWarning = "a quorum of two nodes survives no failure, so start three to test a failover"
+
 // patience limits each wait for nodes to start or to stop.
 const patience = time.Minute
 

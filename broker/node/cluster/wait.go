@@ -87,6 +87,9 @@ func (c *Cluster) Leader(topic string, partition int) (id int, err error) {
 		id, err = 0, fmt.Errorf("node %d is down, and no other node has taken over partition %d of topic %q", id, partition, topic)
 		if !c.hasQuorum(nil) {
 			err = fmt.Errorf("%w: restart a majority of the controllers", err)
+			if len(c.controllers) == 2 {
+				err = fmt.Errorf("%w; %s", err, TwoVotersWarning)
+			}
 			return nil
 		}
 		return err

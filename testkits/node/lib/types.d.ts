@@ -30,7 +30,7 @@ export interface KafkaCluster extends AsyncDisposable {
   readonly brokers: string[];
   /** The brokers, with commas. */
   readonly bootstrapServers: string;
-  /** The schema registry of node 1. */
+  /** The schema registry, which a healthy node serves. */
   readonly schemaRegistryUrl: string;
   /** With TLS, the PEM file that clients must trust. */
   readonly caFile: string | undefined;

@@ -118,6 +118,31 @@ func TestRunProtocolMovesLeaders(t *testing.T) {
 	}
 }
 
+func TestRunProtocolKeepsTheRegistryWhicheverNodeFails(t *testing.T) {
+	s := startServed(t, "--nodes 3")
+	register := func(subject string) {
+		web := http.Client{Timeout: time.Minute, Transport: &http.Transport{DisableKeepAlives: true}}
+		url := s.first["schemaRegistryUrl"] + "/subjects/" + subject + "/versions"
+		resp, err := web.Post(url, "application/json", strings.NewReader(`{"schema": "\"string\""}`))
+		rig.Must(t, err)
+		defer resp.Body.Close()
+		if resp.StatusCode != http.StatusOK {
+			t.Fatalf("%s: %s", subject, resp.Status)
+		}
+	}
+	register("before")
+	s.do(`{"op":"kill","node":1}`)
+	register("killed")
+	s.do(`{"op":"cut","node":2,"peer":0}`)
+	register("cut")
+}
+
+func TestRunProtocolSaysThatTwoNodesSurviveNoFailure(t *testing.T) {
+	s := startServed(t, "--nodes 2 --topic orders")
+	s.do(`{"op":"kill","node":%d}`, s.leader())
+	s.refuses(`{"op":"leader","topic":"orders","partition":0}`, "start three")
+}
+
 func TestRunProtocolLosesOneAnswer(t *testing.T) {
 	s := startServed(t, "--topic orders")
 	safe, unsafe := s.client(), s.client(kgo.DisableIdempotentWrite())

@@ -5,11 +5,13 @@
 //	serve         without a command: reads requests, and writes answers
 //	requests      the protocol, which docs/guide/testing.md promises and the packages of testkits/ speak
 //	relay         connects real sockets to the nodes, which then use a network in memory
+//	registry      leads the registry's address to a healthy node
 //	log           the nodes' log
 package runcmd
 
 import (
 	"errors"
+	"fmt"
 	"log/slog"
 	"os"
 	"os/signal"
@@ -63,7 +65,7 @@ data is deleted. Later versions only add requests and fields, but may reword err
 	}
 	fl := cmd.Flags()
 	fl.SetInterspersed(false)
-	fl.IntVar(&f.nodes, "nodes", 1, "number of nodes; topics have up to three replicas")
+	fl.IntVar(&f.nodes, "nodes", 1, "number of nodes; it takes three to survive a failure; topics have up to three replicas")
 	fl.StringArrayVar(&f.topics, "topic", nil, "`name[:partitions]` of a topic to create; may be given several times")
 	fl.StringArrayVar(&f.users, "user", nil,
 		"`name:password` for SCRAM; all clients must then log in; may be given several times")
@@ -124,6 +126,9 @@ func (f *flags) run(cmd *cobra.Command, args []string) error {
 	o.Log = inprocess.SlogOutput(slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: level})))
 	var end ending
 	if len(args) == 0 {
+		if o.Nodes == 2 { // the packages show this log with a failed test
+			fmt.Fprintln(log, "gregor:", cluster.TwoVotersWarning)
+		}
 		err = serve(cmd, o, signals)
 	} else {
 		end, err = runApplication(cmd.Context(), o, args, guard, signals)

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -22,8 +21,8 @@ import (
 // relay connects each real port to the same address in the cluster's network in memory. It ends with the process.
 type relay struct {
 	ctx       context.Context
-	sockets   *faultnet.Network      // holds the ports, also those of a node that is down
-	listeners map[int][]net.Listener // by node; only the session's goroutine uses them
+	sockets   *faultnet.Network    // holds the ports, also those of a node that is down
+	listeners map[int]net.Listener // by node; only the session's goroutine uses them
 	// losesAnswer is set until the next write that expects an answer.
 	losesAnswer atomic.Bool
 }
@@ -32,7 +31,7 @@ type relay struct {
 type copier func(client, node net.Conn)
 
 func newRelay(ctx context.Context) *relay {
-	return &relay{ctx: ctx, sockets: faultnet.New(), listeners: map[int][]net.Listener{}}
+	return &relay{ctx: ctx, sockets: faultnet.New(), listeners: map[int]net.Listener{}}
 }
 
 func (r *relay) reserve(node int, address string) (string, error) {
@@ -41,28 +40,31 @@ func (r *relay) reserve(node int, address string) (string, error) {
 
 // open does nothing for an unknown node.
 func (r *relay) open(c *cluster.Cluster, node int) error {
-	at := c.Addresses(node)
-	_, registry, _ := strings.Cut(at.Registry, "://")
-	copiers := map[string]copier{at.Client: r.copyFrames, registry: copyBytes}
+	address := c.Addresses(node).Client
+	if address == "" {
+		return nil
+	}
+	forward := r.copyFrames
 	if c.CAFile() != "" {
-		copiers[at.Client] = copyBytes
+		forward = copyBytes
 	}
-	delete(copiers, "")
-	for address, forward := range copiers {
-		listener, err := r.listen(node, address)
-		if err != nil {
-			return fmt.Errorf("node %d cannot listen on %s: %w", node, address, err)
-		}
-		r.listeners[node] = append(r.listeners[node], listener)
-		go acceptAll(listener, func(client net.Conn) {
-			defer client.Close()
-			if inner, err := c.Dial(r.ctx, address); err == nil {
-				defer inner.Close()
-				forward(client, inner)
-			}
-		})
+	listener, err := r.listen(node, address)
+	if err != nil {
+		return fmt.Errorf("node %d cannot listen on %s: %w", node, address, err)
 	}
+	r.listeners[node] = listener
+	go acceptAll(listener, func(client net.Conn) { connect(r.ctx, c, client, address, forward) })
 	return nil
+}
+
+// connect forwards a client to an address of the cluster, until the connection or the context ends.
+func connect(ctx context.Context, c *cluster.Cluster, client net.Conn, address string, forward copier) {
+	defer client.Close()
+	defer context.AfterFunc(ctx, func() { client.Close() })()
+	if inner, err := c.Dial(ctx, address); err == nil {
+		defer inner.Close()
+		forward(client, inner)
+	}
 }
 
 func (r *relay) listen(node int, address string) (net.Listener, error) {
@@ -73,9 +75,9 @@ func (r *relay) listen(node int, address string) (net.Listener, error) {
 	return port.Listen(0)
 }
 
-// shut makes a node's ports refuse new connections, as those of a dead process do.
+// shut makes a node's port refuse new connections, as that of a dead process does.
 func (r *relay) shut(node int) {
-	for _, listener := range r.listeners[node] {
+	if listener := r.listeners[node]; listener != nil {
 		listener.Close()
 	}
 	delete(r.listeners, node)

@@ -114,7 +114,7 @@ func (s *session) handle(ctx context.Context, line []byte) (a answer, err error)
 		err = s.cluster.Kill([]int{r.Node})
 	case "restart":
 		s.relay.shut(r.Node)
-		// After a timeout the node goes on starting, so it needs its ports then too.
+		// After a timeout the node goes on starting, so it needs its port then too.
 		err = errors.Join(s.cluster.Restart([]int{r.Node}), s.relay.open(s.cluster, r.Node))
 	case "cut":
 		err = s.changeLinks(r, s.cut)
@@ -129,7 +129,11 @@ func (s *session) handle(ctx context.Context, line []byte) (a answer, err error)
 	case "advanceClock":
 		err = s.cluster.AdvanceClock(r.duration())
 	}
-	return a, err
+	return a, errors.Join(err, s.routeRegistry())
+}
+
+func (s *session) running() []int {
+	return slices.DeleteFunc(s.cluster.IDs(), func(node int) bool { return s.cluster.Err(node) != nil })
 }
 
 var errCutNodes = errors.New("this request waits for all running nodes, but a link between them is cut: heal it first")

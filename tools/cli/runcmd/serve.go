@@ -23,6 +23,7 @@ const maxRequestBytes = 1 << 20
 type session struct {
 	cluster             *cluster.Cluster
 	relay               *relay
+	registry            registryRoute
 	cutLinks, slowLinks []link
 }
 
@@ -57,6 +58,9 @@ func (s *session) answerAll(ctx context.Context, in io.Reader, out io.Writer) er
 		if err := s.relay.open(s.cluster, node); err != nil {
 			return err
 		}
+	}
+	if err := s.routeRegistry(); err != nil {
+		return err
 	}
 	answers := json.NewEncoder(out)
 	if err := answers.Encode(addressesOf(s.cluster)); err != nil {

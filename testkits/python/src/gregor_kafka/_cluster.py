@@ -30,7 +30,7 @@ class KafkaCluster:
     bootstrap_servers: str
     """The brokers as ``host:port``, with commas, in the order of the nodes."""
     schema_registry_url: str
-    """The schema registry of node 1."""
+    """The schema registry, which a healthy node serves."""
     ca_file: str | None
     """With TLS, the PEM file that clients must trust."""
 

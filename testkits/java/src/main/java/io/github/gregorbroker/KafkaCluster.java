@@ -41,7 +41,7 @@ public final class KafkaCluster implements AutoCloseable {
         return addresses.get("bootstrapServers");
     }
 
-    /** Returns the schema registry of node 1. */
+    /** Returns the schema registry, which a healthy node serves. */
     public String schemaRegistryUrl() {
         return addresses.get("schemaRegistryUrl");
     }
