@@ -272,7 +272,9 @@ func TestChaosOutageOutlastsTimeouts(t *testing.T) {
 				withReceipt(a, cl, r)
 			}
 		}, kgo.ConsumerGroup("billing"))
-		wantReport(t, underChaos(t, fedFor(2*time.Minute, 1), app), `^passed .* \[a crash of the program`)
+		o := fedFor(2*time.Minute, 1)
+		o.Required = []string{chaos.RequireFaults, chaos.RequireReceipts}
+		wantReport(t, underChaos(t, o, app), `^passed .* \[a crash of the program`)
 	})
 	runAs(t, "gives up after a minute", func(t *testing.T) {
 		wantReport(t, underChaos(t, fedFor(2*time.Minute, 1), func(a chaosApp) {
@@ -287,6 +289,38 @@ func TestChaosOutageOutlastsTimeouts(t *testing.T) {
 			<-a.ctx.Done()
 		}), `^failed \[stalled\]`)
 	})
+}
+
+func TestChaosKeepsAFaultPendingForARareRequest(t *testing.T) {
+	for want, patience := range map[string]time.Duration{`^passed`: time.Hour, `^failed \[never-came-back`: time.Minute} {
+		runAs(t, want, func(t *testing.T) {
+			o := chaos.Options{Duration: 2 * time.Minute, Restart: func(context.Context) {}}
+			o.Required = []string{chaos.RequireFaults}
+			wantReport(t, underChaos(t, o, func(a chaosApp) {
+				cl := a.connect()
+				for n := 0; sleep.For(a.ctx, 25*time.Second); n++ {
+					givesUp := time.AfterFunc(patience, cl.Close)
+					cl.ProduceSync(a.ctx, kgo.StringRecord(strconv.Itoa(n)))
+					if !givesUp.Stop() {
+						<-a.ctx.Done()
+					}
+				}
+			}), want)
+		})
+	}
+}
+
+func TestChaosDemandsTheRequiredChecks(t *testing.T) {
+	for check, want := range map[string]string{
+		chaos.RequireFaults:   `^inconclusive .*have not struck`,
+		chaos.RequireReceipts: `^inconclusive .*group billing has no receipt`,
+	} {
+		runAs(t, check, func(t *testing.T) {
+			o := fedFor(2*time.Second, 1)
+			o.Required = []string{check}
+			wantReport(t, underChaos(t, o, consumingWith(withoutReceipt, kgo.ConsumerGroup("billing"))), want)
+		})
+	}
 }
 
 func TestChaosJudgesSequences(t *testing.T) {

@@ -25,6 +25,9 @@ const (
 	sharesPartitions        // a heartbeat in a group that a foreign member can join
 )
 
+// match reports whether a request has one of the traits.
+func (t traits) match(e *exchange) bool { return e.traits&t != 0 }
+
 func traitsOf(key apikey.Key) traits {
 	switch kmsg.Key(key) {
 	case kmsg.Produce:

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/gregorbroker/gregor/gregortest"
@@ -16,7 +17,7 @@ const (
 	calmTime = time.Second
 	// retryTime is the longest wait for the retry of a failed write.
 	retryTime = 15 * time.Second
-	// trapTime is the time for which a fault waits for a request. Consumers commit every 5 s by default.
+	// trapTime is the time for which a fault delays the rest of its round. Consumers commit every 5 s by default.
 	trapTime = 6 * time.Second
 	// lagTime is the time for which a leader goes on without its followers before it is killed.
 	lagTime = 500 * time.Millisecond
@@ -79,27 +80,46 @@ func (r *Run) beginFault(f fault, text string, start judge.Seconds) {
 	r.Say("fault %d: %s", r.traffic.beginFault(f, text, start), text)
 }
 
+// hit is a fault that has struck a request.
+type hit struct {
+	fault   fault
+	request *exchange
+	err     error // of fault.before
+}
+
+// awaitHit strikes the next wanted request with the first of the faults that applies to it. It returns nil without one.
+func (r *Run) awaitHit(ctx context.Context, longest time.Duration, isWanted func(*exchange) bool, among ...fault) (h *hit) {
+	r.relay.await(ctx, longest, trap{isWanted, func(e *exchange) {
+		// A request that a fault harms need not have a trait that the fault otherwise strikes.
+		f := among[max(0, slices.IndexFunc(among, func(f fault) bool { return e.traits&f.strikes != 0 }))]
+		r.beginFault(f, fmt.Sprintf(f.text, e.connection.node, e.client.ID), e.sent)
+		h = &hit{fault: f, request: e}
+		if f.before != nil {
+			h.err = f.before(r, e)
+		}
+	}})
+	return h
+}
+
 // cause does nothing if the application sends no request that the fault can strike. The rounds take the clients in turn.
 func (r *Run) cause(ctx context.Context, f fault, round int) error {
-	var struck *exchange
-	var err error
-	strike := func(e *exchange) {
-		r.beginFault(f, fmt.Sprintf(f.text, e.connection.node, e.client.ID), e.sent)
-		struck = e
-		if f.before != nil {
-			err = f.before(r, e)
-		}
-	}
+	var h *hit
 	if harmed := r.traffic.activeClients(f.harms); len(harmed) > 0 {
 		id := harmed[round%len(harmed)]
-		r.relay.await(ctx, trapTime/2, trap{func(e *exchange) bool { return e.client.ID == id && e.traits&f.harms != 0 }, strike})
+		h = r.awaitHit(ctx, trapTime/2, func(e *exchange) bool { return e.client.ID == id && f.harms.match(e) }, f)
 	}
-	if struck == nil && len(r.traffic.activeClients(f.strikes)) > 0 {
-		r.relay.await(ctx, trapTime, trap{func(e *exchange) bool { return e.traits&f.strikes != 0 }, strike})
+	if h == nil && len(r.traffic.activeClients(f.strikes)) > 0 {
+		h = r.awaitHit(ctx, trapTime, f.strikes.match, f)
 	}
-	if struck == nil {
+	return r.complete(ctx, h)
+}
+
+// complete carries out the rest of a fault, and waits for the recovery. The hit may be nil.
+func (r *Run) complete(ctx context.Context, h *hit) error {
+	if h == nil {
 		return nil
 	}
+	f, struck, err := h.fault, h.request, h.err
 	if f.after != nil && err == nil {
 		err = f.after(ctx, r, struck)
 	} else {
@@ -112,7 +132,10 @@ func (r *Run) cause(ctx context.Context, f fault, round int) error {
 	r.traffic.endFault()
 	r.awaitRetries(ctx, struck.sent)
 	r.recordStrike(f, struck)
-	return err
+	if err != nil {
+		return fmt.Errorf("the cluster did not recover from the fault %s: %w", f.kind, err)
+	}
+	return nil
 }
 
 // awaitRetries returns a calmTime after the clients have retried the writes that have failed since a time. Otherwise the next

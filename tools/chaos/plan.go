@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/gregorbroker/gregor/internal/sleep"
+	"github.com/gregorbroker/gregor/tools/chaos/judge"
 )
 
 const (
@@ -17,6 +18,9 @@ const (
 	hintTime = 10 * time.Second
 	// maxRepeats limits the further attempts of a decisive fault that has missed.
 	maxRepeats = 2
+	roundPause = 100 * time.Millisecond
+	// pendingTime, in seconds, covers a request that is sent once per minute.
+	pendingTime = 90
 )
 
 // plan says which faults a run has, and how long it waits.
@@ -53,6 +57,13 @@ func (p plan) round(random *rand.Rand, isFirst bool) []fault {
 	for _, part := range [][]fault{order[:decisive], order[decisive:]} {
 		random.Shuffle(len(part), func(i, j int) { part[i], part[j] = part[j], part[i] })
 	}
+	return p.withSevere(order, isFirst)
+}
+
+// all returns each fault of the run.
+func (p plan) all() []fault { return p.withSevere(slices.Clone(faults), true) }
+
+func (p plan) withSevere(order []fault, isFirst bool) []fault {
 	if p.hasCrashes {
 		order = slices.Insert(order, decisive, crashFault)
 	}
@@ -99,12 +110,21 @@ func (r *Run) Inject(ctx context.Context) {
 	defer cancel()
 	random := rand.New(rand.NewPCG(r.Seed, 0))
 	first := int(r.Seed % 1000)
-	for round := first; sleep.For(timed, 100*time.Millisecond); round++ {
+	ofFirstRound := timed
+	if r.traffic.plan.completesFirstRound {
+		ofFirstRound = ctx
+	}
+	sleep.For(timed, roundPause)
+	for round := first; timed.Err() == nil; round++ {
 		limit := timed
-		if round == first && r.traffic.plan.completesFirstRound {
-			limit = ctx
+		if round == first {
+			limit = ofFirstRound
 		}
-		if err := r.causeRound(limit, r.traffic.plan.round(random, round == first), round); err != nil {
+		err := r.causeRound(limit, r.traffic.plan.round(random, round == first), round)
+		if err == nil {
+			err = r.causePending(ofFirstRound)
+		}
+		if err != nil {
 			r.traffic.fail(err)
 			return
 		}
@@ -120,11 +140,46 @@ func (r *Run) causeRound(ctx context.Context, order []fault, round int) error {
 		}
 		for _, f := range append(due, next) {
 			if err := r.cause(ctx, f, round); err != nil {
-				return fmt.Errorf("the cluster did not recover from the fault %s: %w", f.kind, err)
+				return err
 			}
 		}
 	}
 	return nil
+}
+
+// causePending fills the pause after a round with the faults that have never struck. The pause lasts while their
+// requests can be expected, because a rare request would otherwise pass during other faults.
+func (r *Run) causePending(ctx context.Context) error {
+	for ctx.Err() == nil {
+		pending, wanted, isExpected := r.traffic.pendingFaults()
+		h := r.awaitHit(ctx, roundPause, wanted.match, pending...)
+		if h == nil && !isExpected {
+			break
+		}
+		if err := r.complete(ctx, h); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// pendingFaults also returns the traits that the faults wait for, and whether the application has lately sent one.
+func (t *traffic) pendingFaults() (pending []fault, wanted traits, isExpected bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, f := range t.plan.all() {
+		if t.isPendingLocked(f) {
+			pending = append(pending, f)
+			wanted |= f.strikes
+		}
+	}
+	return pending, wanted, t.hasSentLocked(wanted, t.now()-pendingTime)
+}
+
+// isPendingLocked reports whether a fault could have struck the application, but did not.
+func (t *traffic) isPendingLocked(f fault) bool {
+	hasStruck := slices.ContainsFunc(t.report.Faults, func(met judge.Fault) bool { return met.Kind == f.kind })
+	return !hasStruck && t.hasSentLocked(f.strikes, 0)
 }
 
 // attempts is the history of one kind of fault.

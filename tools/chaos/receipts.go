@@ -134,6 +134,9 @@ func (t *traffic) judgeReceiptsLocked(name string, logs []*judge.Log) {
 	read.forgetLastTransactions()
 	for _, groupName := range slices.Sorted(maps.Keys(read.readings)) {
 		g, receipts := t.groups[groupName], t.receiptsLocked(read, groupName)
+		if g.hasConsumed() {
+			t.hasReceipts[groupName] = t.hasReceipts[groupName] || receipts != nil
+		}
 		const question = "whether the group %s commits only processed records of %s: "
 		switch {
 		case !g.hasConsumed() || t.hasBadReceipts:

@@ -11,6 +11,7 @@
 //	registry  serves the schema registry
 //	receipts  reads which records the application has processed
 //	catchup   follows the groups after the faults
+//	require   keeps a run from passing that has tested too little
 //	logs      reads what the brokers have stored
 //	judge     a pure package that compares the traffic with the logs
 package chaos
@@ -58,6 +59,8 @@ type Options struct {
 	ReceiptsPath string
 	// Allowed are the kinds of findings that count only as notes.
 	Allowed []string
+	// Required names the checks without which the run is inconclusive.
+	Required []string
 	// Restart kills the program, and starts it again after PrepareRestart. If it is nil, no fault does that.
 	Restart func(context.Context)
 }
@@ -180,6 +183,7 @@ func (r *Run) Finish(ctx context.Context, end Ending) judge.Report {
 	r.checkReaders()
 	r.traffic.fail(r.abortTransactions(ctx))
 	r.checkTopics(ctx, r.traffic.topicsWith((*topic).hasRecords), true)
+	r.traffic.fail(r.traffic.checkRequired(r.Required))
 	return r.traffic.conclude(end.Status, r.Allowed)
 }
 

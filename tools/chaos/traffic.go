@@ -36,6 +36,7 @@ type traffic struct {
 	fetchedTopics  map[string]bool // also deleted ones
 	firstFedFetch  judge.Seconds
 	hasBadReceipts bool
+	hasReceipts    map[string]bool // by each group that has consumed a judged topic
 	// lastSevere is the number of the last severe fault, and lastExcuse that of the last fault that excused an exit.
 	lastSevere, lastExcuse int
 	lastRestart            judge.Seconds
@@ -79,7 +80,7 @@ func newTraffic(o Options) *traffic {
 			Clients: []judge.Client{}, NotChecked: []string{}},
 		clients: map[string]*client{}, topicNames: map[[16]byte]string{}, topics: map[string]*topic{},
 		transactions: map[string]*transaction{}, fetchedAgain: map[string]int64{}, groups: map[string]*group{},
-		fetchedTopics: map[string]bool{}, disconnects: map[int]judge.Seconds{}}
+		fetchedTopics: map[string]bool{}, hasReceipts: map[string]bool{}, disconnects: map[int]judge.Seconds{}}
 	for name := range o.Feeds {
 		t.topicLocked(name).isFed = true
 	}
@@ -382,11 +383,10 @@ func (t *traffic) reportMissedFaultsLocked() {
 	}
 }
 
-// missedFaultsLocked returns the kinds of faults that could have struck the application, but did not.
+// missedFaultsLocked returns the kinds of the pending faults.
 func (t *traffic) missedFaultsLocked(among []fault) (missed []string) {
 	for _, f := range among {
-		applies := t.hasSentLocked(f.strikes, 0)
-		if applies && !slices.ContainsFunc(t.report.Faults, func(met judge.Fault) bool { return met.Kind == f.kind }) {
+		if t.isPendingLocked(f) {
 			missed = append(missed, f.kind)
 		}
 	}

@@ -44,6 +44,13 @@ func TestChaosDoesNotPassAnApplicationThatWritesNothing(t *testing.T) {
 	}
 }
 
+func TestChaosRequiresReceiptsOnRequest(t *testing.T) {
+	t.Parallel()
+	p := launchChaos(t, "--require", "faults,receipts", "--", "true")
+	p.AwaitExit(1)
+	p.AwaitIn(&p.Stderr, "inconclusive: no group has consumed")
+}
+
 func TestChaosThatIsCancelledLetsTheChildrenOfAScriptExit(t *testing.T) {
 	t.Parallel()
 	const child = `trap 'sleep 0.3; echo cleaned; exit' TERM; echo started; while :; do sleep 0.1; done`

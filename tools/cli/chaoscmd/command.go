@@ -35,6 +35,7 @@ type flags struct {
 	listen, output, junit string
 	overrides             []string
 	feeds, allowed        []string
+	required              []string
 	feedInput             string
 	restart               bool
 }
@@ -54,7 +55,7 @@ $GREGOR_RECEIPTS when a record is done. SCHEMA_REGISTRY_URL names the cluster's 
 
 A command with --restart, or with --feed and --for, counts as a service. Its groups are also rebalanced and refused a
 commit, and from --for 2m on, there is one outage of 65 s. A service that fails at one of these faults is restarted.
-From --for 1m on, a service runs until each fault has had its turn.
+From --for 1m on, a service runs until each fault has struck, or has had no request to strike for 90 s.
 
 The wait for the first record ends after 5 minutes, but takes at least twice and at most ten times the time of --for.
 
@@ -79,13 +80,15 @@ The exit code is that of a command that fails. Otherwise it is 1 after a finding
 	fl.StringVar(&f.feedInput, "feed-input", "text", "`format` of the fed lines: text, or json as consume prints it")
 	fl.BoolVar(&f.restart, "restart", false, "also kill and restart the command, and restart it whenever it fails")
 	fl.StringSliceVar(&f.allowed, "allow", nil, "`kinds` of findings that count only as notes, such as duplicate")
+	fl.StringSliceVar(&f.required, "require", nil,
+		"`checks` that a passing run needs: faults (each has struck), receipts (each group has written some)")
 	return cmd
 }
 
 func (f *flags) options(cmd *cobra.Command) (_ chaos.Options, err error) {
 	var printing sync.Mutex
 	o := chaos.Options{Seed: f.seed, Address: f.listen, Properties: map[string]string{},
-		Duration: f.duration, Allowed: f.allowed}
+		Duration: f.duration, Allowed: f.allowed, Required: f.required}
 	o.Listen = func(_, address string) (net.Listener, error) { return conn.Listen(address) }
 	o.Event = func(at judge.Seconds, text string) {
 		printing.Lock()
@@ -107,6 +110,11 @@ func (f *flags) options(cmd *cobra.Command) (_ chaos.Options, err error) {
 	for _, kind := range f.allowed {
 		if !slices.Contains(judge.Kinds, kind) {
 			return o, human.Usage("--allow %q: write one of %s", kind, strings.Join(judge.Kinds, ", "))
+		}
+	}
+	for _, check := range f.required {
+		if check != chaos.RequireFaults && check != chaos.RequireReceipts {
+			return o, human.Usage("--require %q: write %s, %s or both", check, chaos.RequireFaults, chaos.RequireReceipts)
 		}
 	}
 	if f.restart && cmd.Flags().NArg() == 0 {
