@@ -72,6 +72,8 @@ type Options struct {
 	Now  func() time.Time
 	// ExpiryTime returns the time, in ms since 1970, by which data may be deleted. It is earlier than Now while the clocks are in doubt.
 	ExpiryTime func() int64
+	// KeepsOldRecords suspends the default retention by age, until it first returns false. It is nil outside of tests.
+	KeepsOldRecords func() bool
 	// Store replaces the remote store that the configuration names. It may be nil.
 	Store objects.Store
 
@@ -118,8 +120,9 @@ type Broker struct {
 	clientMetrics *telemetry.Forwarder // nil unless gregor.client.metrics.otlp.url is set
 	handler       *api.Server
 
-	joining      atomic.Bool // Join was called
-	stopServices sync.Once
+	joining         atomic.Bool // Join was called
+	keepsOldRecords atomic.Bool
+	stopServices    sync.Once
 }
 
 // New creates a broker without starting it. After an error, the logs are still open.
@@ -129,7 +132,9 @@ func New(o Options) (*Broker, error) {
 	b.reach = newReach(b)
 	b.image.Store(image.Empty())
 	b.applied.Store(b.Image())
-	b.replicas = replica.New(replica.Options{Node: o.ID, FS: o.FS, Logs: o.Logs, Clock: b.nowMs, Monotonic: monotonicMs, Broker: v,
+	b.keepsOldRecords.Store(o.KeepsOldRecords != nil && o.KeepsOldRecords())
+	b.replicas = replica.New(replica.Options{Node: o.ID, FS: o.FS, Logs: o.Logs, Clock: b.nowMs, Monotonic: monotonicMs,
+		Broker:     b.logConfig(),
 		Controller: o.Links.Reports, BrokerEpoch: b.epoch, DialBroker: b.dialBroker, Requests: o.Requests, Logger: o.Logger.Named(ReplicasLogger)})
 	if err := b.openRemoteStorage(); err != nil {
 		return nil, err
@@ -146,7 +151,8 @@ func New(o Options) (*Broker, error) {
 		b.clientMetrics = telemetry.NewForwarder(url, headers, o.Logger)
 	}
 	b.telemetry = telemetry.New(v.Int(prop.TelemetryMaxBytes), monotonicMs, b.clientMetrics)
-	b.config.Subscribe(b.replicas.SetBroker) // every key, because most of them are defaults of topics
+	// The replicas get every key, because most keys are defaults of topics.
+	b.config.Subscribe(func(*configs.Values) { b.replicas.SetBroker(b.logConfig()) })
 	b.config.Subscribe(b.cordon, prop.CordonedLogDirs)
 	b.config.Subscribe(b.limitClientState, prop.GregorClientStateMaxBytes)
 	b.limitClientState(v)
@@ -234,6 +240,7 @@ func (b *Broker) Publish(d *image.Delta, img *image.Image) {
 	b.quotas.Apply(d, img)
 	b.telemetry.Apply(d, img)
 	b.config.Notify()
+	b.resumeRetention()
 	b.lifecycle.Publish(d, img)
 	b.applied.Store(img)
 	if b.tier != nil {

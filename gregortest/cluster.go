@@ -33,7 +33,8 @@ type ClusterOptions struct {
 	// describes roles, listeners or directories. The listeners are named CLIENT, INTERNAL and CONTROLLER.
 	//
 	// These defaults differ from Kafka's: topics have up to three replicas, internal topics have five partitions,
-	// a new group is not delayed, and retention is checked every second.
+	// a new group is not delayed, and retention is checked every second. Without Dir, records with old timestamps are
+	// kept until you set a retention or call [Cluster.AdvanceClock].
 	Properties map[string]string
 
 	// NodeProperties override Properties for single nodes, by id. They may name ids that AddBroker will give.
@@ -131,6 +132,7 @@ func StartCluster(ctx context.Context, o ClusterOptions) (*Cluster, error) {
 	}
 	inner := cluster.Options{Nodes: o.Nodes, Controllers: o.Controllers, Properties: o.Properties, NodeProperties: o.NodeProperties, TLS: o.TLS, SchemaRegistry: o.SchemaRegistry,
 		LogDirs: o.LogDirs, InMemory: o.InMemory, InMemoryNetwork: o.InMemoryNetwork, Dir: o.Dir, Listen: o.Listen, Log: inprocess.SlogOutput(o.Logger), Version: inprocess.Version()}
+	inner.KeepsOldRecords = o.Dir == "" // a kept folder must not grow indefinitely
 	for _, t := range o.Topics {
 		inner.Topics = append(inner.Topics, cluster.Topic(t))
 	}

@@ -278,6 +278,33 @@ func TestAdvanceClockAppliesRetention(t *testing.T) {
 	must(t, c.WaitInSync(within(t, patience)))
 }
 
+func TestOldTimestampsAreKeptUnlessATestSetsARetention(t *testing.T) {
+	t.Parallel()
+	week := map[string]string{"retention.ms": "604800000"}
+	c := start(t, gregor.ClusterOptions{InMemory: true, Topics: []gregor.Topic{{Name: "kept"}, {Name: "set", Configs: week}}})
+	cl := connect(t, c.Addrs())
+	admin := kadm.NewClient(cl)
+	write := func(topic string) {
+		must(t, cl.ProduceSync(t.Context(), &kgo.Record{Topic: topic, Timestamp: time.Unix(1000, 0)}).FirstErr())
+	}
+	startOf := func(topic string) int64 {
+		starts, err := admin.ListStartOffsets(t.Context(), topic)
+		must(t, err)
+		return starts[topic][0].Offset
+	}
+	write("kept")
+	for pass := range int64(2) { // the second pass proves that the first has seen all logs
+		write("set")
+		rig.Until(t, "the topic's retention", func() bool { return startOf("set") > pass })
+	}
+	if startOf("kept") != 0 {
+		t.Fatal("the default retention has deleted the record")
+	}
+	_, err := admin.AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{Name: "log.retention.ms", Value: new("604800000")}})
+	must(t, err)
+	rig.Until(t, "the brokers' retention", func() bool { return startOf("kept") == 1 })
+}
+
 // lineWatcher closes `seen` when the log has a line with the text.
 type lineWatcher struct {
 	text string

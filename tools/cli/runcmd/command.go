@@ -79,7 +79,7 @@ data is deleted. Later versions only add requests and fields, but may reword err
 
 func (f *flags) options() (cluster.Options, error) {
 	o := cluster.Options{Nodes: f.nodes, TLS: f.tls, Listen: f.listen, Version: f.version,
-		SchemaRegistry: true, Properties: map[string]string{}}
+		SchemaRegistry: true, KeepsOldRecords: true, Properties: map[string]string{}}
 	if f.nodes < 1 || f.nodes > maxNodes {
 		return o, human.Usage("--nodes %d: give 1 to %d", f.nodes, maxNodes)
 	}
