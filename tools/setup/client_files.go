@@ -15,14 +15,15 @@ const (
 
 // clientFiles are the configurations in a client's folder.
 var clientFiles = []struct {
-	name    string
-	port    Port
-	content func(c Cluster, port Port, l login, trusted string) file
+	name     string
+	port     Port
+	content  func(c Cluster, port Port, l login, trusted string) file
+	timeouts file
 }{
-	{JavaFile, ClientPort, javaFile},
-	{LibrdkafkaFile, ClientPort, librdkafkaFile},
-	{ExternalJavaFile, ExternalPort, javaFile},
-	{ExternalLibrdkafkaFile, ExternalPort, librdkafkaFile},
+	{JavaFile, ClientPort, javaFile, javaTimeouts},
+	{LibrdkafkaFile, ClientPort, librdkafkaFile, librdkafkaTimeouts},
+	{ExternalJavaFile, ExternalPort, javaFile, javaTimeouts},
+	{ExternalLibrdkafkaFile, ExternalPort, librdkafkaFile, librdkafkaTimeouts},
 }
 
 type login struct{ user, password string }

@@ -94,6 +94,10 @@ func (p *Plan) planClient(name string) error {
 		if (isRequested && hasListener) || p.exists(in(f.name)) {
 			before := f.content(p.before, f.port, l, p.authority.trusted)
 			after := f.content(p.Cluster, f.port, l, p.authority.trusted)
+			if name != adminUser { // an administrator's request may take long, and is not always safe to repeat
+				before = append(before, f.timeouts...)
+				after = append(after, f.timeouts...)
+			}
 			err = cmp.Or(err, p.update(in(f.name), before, after, secrets))
 		}
 	}

@@ -30,3 +30,14 @@ func TestAByteOrderMarkIsNoPartOfAPassword(t *testing.T) {
 		s.wantText(folderOf(name)+"/"+LibrdkafkaFile, "sasl.password=pw\n", true)
 	}
 }
+
+func TestOnlyNewFilesOfApplicationsGetTimeouts(t *testing.T) {
+	s := newSite(t)
+	s.run(Request{Combined: hosts("a"), Clients: hosts("earlier")})
+	s.edit("clients/earlier/"+JavaFile, javaTimeouts.text(), "")
+	s.run(Request{Combined: hosts("b"), Clients: hosts("earlier new")})
+	s.wantText("clients/new/"+JavaFile, "\nrequest.timeout.ms=", true)
+	s.wantText("clients/new/"+LibrdkafkaFile, "\nsocket.timeout.ms=", true)
+	s.wantText("clients/earlier/"+JavaFile, "timeout", false)
+	s.wantText("admin/"+JavaFile, "timeout", false)
+}

@@ -36,7 +36,8 @@ var rotationSteps = map[string]map[setup.Step]string{
 	},
 	setup.ClientPassword: {
 		setup.AcceptBoth: "Step 1 of 2: the cluster accepts the old and the new password.\n" +
-			"Restart each instance of the application with the updated files.",
+			"Restart each instance of the application with the updated files.\n" +
+			"gregor doctor names the connected instances that still use the old password.",
 		setup.Complete: passwordRotated + "\nTake a backup now: an earlier one gives a new cluster the old password.",
 	},
 }
