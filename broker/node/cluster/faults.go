@@ -164,7 +164,7 @@ func (c *Cluster) AdvanceClock(d time.Duration) error {
 		if d < 0 || c.clock.advanced.Load()+int64(d) < 0 {
 			return fmt.Errorf("cannot advance the clock by %v: give 0 or more, and less than 290 years in all", d)
 		}
-		c.clock.advanced.Add(int64(d))
+		c.clock.advance(d)
 		return nil
 	})
 }

@@ -58,7 +58,7 @@ func (c *Cluster) launch(m *member) *run {
 	o := node.Options{FS: r.mount, Now: c.clock.of(m), Monotonic: c.clock.now,
 		Reserve: r.host.Reserve, Dial: r.host.Dial, Version: c.o.Version, Store: c.o.Store}
 	if c.o.KeepsOldRecords {
-		o.KeepsOldRecords = func() bool { return c.clock.advanced.Load() == 0 }
+		o.DefaultRetention = c.clock.hasAdvanced
 	}
 	if c.o.OnDial != nil {
 		o.Dial = func(ctx context.Context, address string) (net.Conn, error) {
