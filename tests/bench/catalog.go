@@ -201,6 +201,16 @@ func ofNewNodes() []measurement {
 			shows("one_ms", "a test in Python: from its fixture to the first acknowledged record", "ms", partOfKafka(20)),
 			shows("three_ms", "… with three nodes", "ms", partOfKafka(10)),
 		}},
+		{name: "silent-machine", subject: failures, run: silentMachine, kafka: noRound, byName: true, rows: []row{
+			shows("java_written_s", "a machine freezes: pause of a Java producer with the file of init", "s", atMost(10)),
+			shows("java_read_s", "… of a Java consumer", "s", atMost(10)),
+			shows("librdkafka_written_s", "… of a librdkafka producer", "s", atMost(10)),
+			shows("librdkafka_read_s", "… of a librdkafka consumer", "s", atMost(10)),
+			shows("java-defaults_written_s", "… of a Java producer with its default timeouts", "s"),
+			shows("java-defaults_read_s", "… of such a Java consumer", "s"),
+			shows("librdkafka-defaults_written_s", "… of such a librdkafka producer", "s"),
+			shows("librdkafka-defaults_read_s", "… of such a librdkafka consumer", "s"),
+		}},
 		{name: "idle", subject: footprint, run: onNewNode(idleConnections), kafka: oneRound, rows: []row{
 			shows("kib_per_connection", "10,000 idle connections: memory of each", "KiB", atMost(20)),
 		}},

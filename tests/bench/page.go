@@ -203,8 +203,10 @@ var headlineFigures = []struct {
 }
 
 const headlineNotes = `- The secured cluster has three nodes with TLS, SCRAM, ACLs and 1,000 partitions. Kafka's nodes use about half of the machine there, which raises their latency.
-- The write pause applies to a killed **process**, whose closed ports the other nodes notice at once. When a whole **machine** dies, writes pause for
-  [up to 3 s](docs/guide/clusters.md#faster-failover) with the settings of gregor init or the Helm chart, and for 9 to 12 s with the default timeouts.
+- The write pause applies to a killed **process**, whose closed ports the other nodes notice at once. When a whole **machine** dies, the election takes
+  [up to 3 s](docs/guide/clusters.md#faster-failover) with the settings of gregor init or the Helm chart, and 9 to 12 s otherwise.
+  Applications [pause for 5 to 9 s](tests/bench/README.md#a-dead-machine) with the client files of gregor init.
+  With their libraries' default timeouts, they pause for about 30 s in Java and 60 s in librdkafka.
 - The queue is a share group. The mirror copies lz4 batches, and is compared with MirrorMaker 2 of Kafka ` + apache.Version + "."
 
 // headlines returns the text of README's section with figures.

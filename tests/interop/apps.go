@@ -21,6 +21,8 @@ type application struct {
 	start func(*appRun)
 	// These say what the library does with Apache Kafka too. docs/guide/clients.md names each.
 	doubles, loses bool
+	// hasTimeouts means that all its clients take the whole file of gregor init, and so leave a dead machine soon.
+	hasTimeouts bool
 }
 
 // applications runs real applications on an installation.
@@ -32,7 +34,8 @@ func (s *suite) applications() {
 		{name: "kafka-go/acks-all", start: goApp("kafkago", "-acks-all"), doubles: true},
 		{name: "kafkajs/defaults", start: kafkaJSApp(), doubles: true},
 		{name: "kafkajs/idempotent", start: kafkaJSApp("idempotent"), doubles: true, loses: *against == "apache"},
-		{name: "spring", start: (*appRun).startSpring},
+		{name: "spring", start: (*appRun).startSpring, hasTimeouts: true},
+		{name: "librdkafka", start: (*appRun).startLibrdkafka, hasTimeouts: true},
 		{name: "connect", start: (*appRun).startConnect, doubles: true},
 		{name: "flink/faults", start: (*appRun).startFlink},
 	} {
@@ -61,6 +64,9 @@ func (app application) throughFaults(k *installation) {
 	r.goesOn("the start")
 	r.loseAnswer()
 	r.killLeader()
+	if app.hasTimeouts {
+		r.silenceZone()
+	}
 	r.restartEach()
 	stopFeeding()
 	r.await("a result for each record", func() bool { return r.unfinished() == 0 })

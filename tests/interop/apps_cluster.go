@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"github.com/gregorbroker/gregor/tests/rig/certs"
 	"github.com/gregorbroker/gregor/tests/rig/clients"
 	"github.com/gregorbroker/gregor/tests/rig/loopback"
 	"github.com/gregorbroker/gregor/tests/rig/node"
@@ -29,9 +30,10 @@ const (
 	nodeUser       = "65534" // nobody
 )
 
-// installation is a cluster as users get it: the files of gregor init, with TLS, logins and ACLs. Each node is an
-// unprivileged process in a small cgroup, behind the filter of system calls in the systemd unit. With -against apache,
-// Kafka runs from the same files, without these restrictions.
+// installation is a cluster as users get it: the files of gregor init, with three zones, a company's certificate
+// chain, logins and ACLs. Each node is an unprivileged process in a small cgroup, behind the filter of
+// system calls in the systemd unit. With -against apache, Kafka runs from the same files,
+// without these restrictions.
 type installation struct {
 	*c
 	dir    string
@@ -121,7 +123,8 @@ func (k *installation) installGregor() node.Software {
 
 func (k *installation) startNodes() {
 	sw := k.installGregor()
-	trust, err := k.nodes.Init(k.gregor(), k.path("prod"), installedNodes, sw)
+	k.check(certs.WriteCompany(k.path("certs")))
+	trust, err := k.nodes.Init(k.gregor(), k.path("prod"), installedNodes, sw, "--certificates", k.path("certs"))
 	k.check(err)
 	admin := scram.Auth{User: "admin"}
 	admin.Pass = k.find(k.read(k.path("prod/admin/librdkafka.properties")), `^sasl.password=(.*)`)
@@ -175,18 +178,11 @@ func (k *installation) checkRestrictions() {
 // appFile returns a path in the working directory of the application.
 func (k *installation) appFile(name string) string { return k.path("prod/clients/app/" + name) }
 
-// addApplication creates a user who may use the names that begin with app-. Its files name the relays.
+// addApplication creates a user who may use the names that begin with app-. Its files stay as init has written them.
 func (k *installation) addApplication() {
 	k.mustExec(k.gregor(), "init", k.path("prod"), "--client", "app")
 	k.asAdmin("user create app --password-file", k.appFile("password"))
 	k.asAdmin("acl allow User:app all --prefixed --topic app- --group app- --transactional-id app-")
-	for _, file := range []string{k.appFile("client.properties"), k.appFile("librdkafka.properties")} {
-		text := k.read(file)
-		for _, relay := range k.relays {
-			text = strings.ReplaceAll(text, relay.Target, relay.Addr())
-		}
-		k.check(os.WriteFile(file, []byte(text), 0o600))
-	}
 }
 
 // createTopic waits for the replicas. They then also know the user and its ACLs, which are earlier in the metadata.

@@ -59,6 +59,28 @@ func (r *appRun) killLeader() {
 	r.awaitReplicas()
 }
 
+// silenceZone freezes the only node of a leader's zone. Its connections stay open, as those of a dead machine do.
+func (r *appRun) silenceZone() {
+	p := r.leaders()[0]
+	victim := r.nodes[p.Leader-1]
+	failedBefore := r.failed.count()
+	r.check(victim.Pause())
+	began := time.Now()
+	last := int(r.given.Load()) + 10*appPartitions
+	for n := range last {
+		r.await(fmt.Sprintf("the application to read record %d beside a silent zone", n), func() bool {
+			return r.consumed.contains(n) || r.failed.contains(n)
+		})
+	}
+	fmt.Printf("  a silent zone has delayed records by %.1f s\n", time.Since(began).Seconds())
+	if failed := r.failed.count() - failedBefore; failed > 0 {
+		r.fatalf("%d writes have failed beside a silent zone", failed)
+	}
+	r.check(victim.Resume())
+	r.awaitNewLeaders(p)
+	r.awaitReplicas()
+}
+
 func (r *appRun) restartEach() {
 	before := r.leaders().Sorted()
 	for _, s := range r.nodes {

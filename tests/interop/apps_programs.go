@@ -74,6 +74,10 @@ func kafkaJSApp(args ...string) func(*appRun) {
 
 func (r *appRun) startSpring() { r.startReporting(r.javaApp("spring", "SpringApp")) }
 
+func (r *appRun) startLibrdkafka() {
+	r.startReporting(r.pythonCommandIn("tests/interop/python", "numbers_app.py"))
+}
+
 func (r *appRun) startFlink() {
 	r.createTopic("app-input", appPartitions)
 	r.launch(r.javaApp("flink", "FlinkApp"))

@@ -15,18 +15,21 @@ const portsPerNode = 5
 
 // Init lets the program gregor write the files of a secured cluster into dir, and appends its n nodes to c. It does not
 // start them. The result trusts their certificates. The caller must close c, also after an error.
-func (c *Cluster) Init(gregor, dir string, n int, sw Software) (*tls.Config, error) {
+// Each node is in a zone of its own.
+func (c *Cluster) Init(gregor, dir string, n int, sw Software, flags ...string) (*tls.Config, error) {
 	var ports []int
-	var hosts []string
-	for range n {
+	var hosts, racks []string
+	for i := range n {
 		port, err := FreePortRange(portsPerNode)
 		if err != nil {
 			return nil, err
 		}
 		ports = append(ports, port)
 		hosts = append(hosts, fmt.Sprint("127.0.0.1:", port))
+		racks = append(racks, fmt.Sprintf("%s=zone-%d", hosts[i], i+1))
 	}
-	if out, err := exec.Command(gregor, "init", dir, "--nodes", strings.Join(hosts, ",")).CombinedOutput(); err != nil {
+	args := []string{"init", dir, "--nodes", strings.Join(hosts, ","), "--racks", strings.Join(racks, ",")}
+	if out, err := exec.Command(gregor, append(args, flags...)...).CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("gregor init: %w\n%s", err, out)
 	}
 	authority, err := os.ReadFile(filepath.Join(dir, "ca.pem"))

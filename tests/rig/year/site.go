@@ -3,8 +3,6 @@
 package year
 
 import (
-	"crypto/x509"
-	"encoding/pem"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -146,20 +144,10 @@ func (s *site) deploy() {
 
 // companyCertificates have an intermediate authority, and another subject than those of init.
 func (s *site) companyCertificates() (folder string) {
-	end := time.Now().AddDate(1, 0, 0)
-	root, err := certs.NewCAUntil("Company", nil, end)
-	s.must(err)
-	issuer, err := certs.NewCAUntil("Company's servers", root, end)
-	s.must(err)
-	id, err := issuer.Issue("kafka", func(c *x509.Certificate) { c.NotBefore, c.NotAfter = time.Unix(0, 0), end })
-	s.must(err)
-	key, err := x509.MarshalPKCS8PrivateKey(id.Key)
-	s.must(err)
-	block := func(kind string, der []byte) []byte { return pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}) }
-	s.write("certs/127.0.0.1.crt", append(block("CERTIFICATE", id.Cert.Raw), block("CERTIFICATE", issuer.Cert.Raw)...))
-	s.write("certs/127.0.0.1.key", block("PRIVATE KEY", key))
-	s.write("certs/ca.pem", block("CERTIFICATE", issuer.Cert.Raw))
+	s.must(certs.WriteCompany(s.path("certs")))
+	root := s.read("certs/ca.pem")
+	s.write("certs/ca.pem", s.read("certs/issuer.pem"))
 	s.wantRefusal(setup.Request{Rotate: setup.Authority, Certificates: s.path("certs")}, "lacks the root")
-	s.write("certs/ca.pem", block("CERTIFICATE", root.Cert.Raw))
+	s.write("certs/ca.pem", root)
 	return s.path("certs")
 }
