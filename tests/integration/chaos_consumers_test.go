@@ -292,6 +292,7 @@ func TestChaosOutageOutlastsTimeouts(t *testing.T) {
 }
 
 func TestChaosKeepsAFaultPendingForARareRequest(t *testing.T) {
+	slow.Test(t, "each case runs a cluster for minutes")
 	for want, patience := range map[string]time.Duration{`^passed`: time.Hour, `^failed \[never-came-back`: time.Minute} {
 		runAs(t, want, func(t *testing.T) {
 			o := chaos.Options{Duration: 2 * time.Minute, Restart: func(context.Context) {}}

@@ -26,6 +26,7 @@ var javaTimeouts = file{
 var librdkafkaTimeouts = file{
 	comment("Leave a dead broker within 10 s. Keep this timeout above fetch.wait.max.ms, and raise it on slow links."),
 	set("socket.timeout.ms", requestTimeoutMs),
+	comment("Remove this key for librdkafka before 1.9."),
 	set("socket.connection.setup.timeout.ms", connectTimeoutMs),
 	comment("A response must arrive within the timeout. Keep this limit at least as high as message.max.bytes."),
 	set("fetch.max.bytes", fetchMaxBytes),

@@ -60,6 +60,12 @@ Only --rotate, --status, --remove and --recover connect to the cluster.`,
 			return runInit(cmd, r)
 		},
 	}
+	addInitFlags(cmd, &r)
+	cmd.Flags().BoolVar(&showsStatus, "status", false, "show the unfinished rotations and their next commands")
+	return command.Acts(cmd)
+}
+
+func addInitFlags(cmd *cobra.Command, r *setup.Request) {
 	fl := cmd.Flags()
 	fl.StringSliceVar(&r.Controllers, "controllers", nil, "`hosts` that are only controllers, comma separated")
 	fl.StringSliceVar(&r.Brokers, "brokers", nil, "`hosts` that are only brokers")
@@ -82,12 +88,10 @@ Only --rotate, --status, --remove and --recover connect to the cluster.`,
 		"with --rotate: confirm that all clients run with the files of the first step")
 	fl.BoolVar(&r.Finish, "finish", false, "with --rotate: check the last step on the nodes, and never begin a rotation")
 	fl.BoolVar(&r.Cancel, "cancel", false, "with --rotate: undo the first step, and keep the old secret")
-	fl.BoolVar(&showsStatus, "status", false, "show the unfinished rotations and their next commands")
 	fl.BoolVar(&r.Recover, "recover", false,
 		"rebuild a lost FOLDER from the nodes' files, which you have copied to FOLDER/HOST")
 	fl.BoolVar(&r.Force, "force", false,
 		"skip the checks of the running cluster; a node that misses a step is locked out until it gets its files")
-	return command.Acts(cmd)
 }
 
 func runInit(cmd *cobra.Command, r setup.Request) error {
