@@ -16,7 +16,7 @@ func (a *alterer) alterConfigs(c *conn.Call, r *kmsg.AlterConfigsRequest) {
 	type resource = kmsg.AlterConfigsRequestResource
 	x := alteration[resource]{
 		named: func(q *resource) resourceID { return resourceID{q.ResourceType, q.ResourceName} },
-		judge: func(q *resource, id resourceID) (bool, refusal) { return a.judgeWhole(c, q, id) },
+		judge: func(q *resource, id resourceID) (bool, resourceError) { return a.judgeWhole(c, q, id) },
 		ask: func(rest []resource) (outcomes, error) {
 			q := *r
 			q.Resources = rest
@@ -43,10 +43,12 @@ func (a *alterer) alterConfigs(c *conn.Call, r *kmsg.AlterConfigsRequest) {
 	x.run(r.Resources)
 }
 
-func (a *alterer) judgeWhole(call *conn.Call, q *kmsg.AlterConfigsRequestResource, id resourceID) (done bool, e refusal) {
+func (a *alterer) judgeWhole(call *conn.Call, q *kmsg.AlterConfigsRequestResource, id resourceID) (done bool, e resourceError) {
 	changeOf := func(c *kmsg.AlterConfigsRequestResourceConfig) change { return change{c.Name, c.Value, opSet} }
 	if e = checkShape(q.Configs, changeOf); e.code == nil {
-		e = a.checkResource(call, id, func() (map[string]string, refusal) { return applyChanges(map[string]string{}, q.Configs, changeOf) })
+		e = a.checkResource(call, id, func() (map[string]string, resourceError) {
+			return applyChanges(map[string]string{}, q.Configs, changeOf)
+		})
 	}
 	return false, e
 }

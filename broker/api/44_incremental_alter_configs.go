@@ -20,7 +20,9 @@ func (a *alterer) incrementalAlterConfigs(c *conn.Call, r *kmsg.IncrementalAlter
 	type resource = kmsg.IncrementalAlterConfigsRequestResource
 	x := alteration[resource]{
 		named: func(q *resource) resourceID { return resourceID{q.ResourceType, q.ResourceName} },
-		judge: func(q *resource, id resourceID) (bool, refusal) { return a.judgeChanges(c, q, id, r.ValidateOnly) },
+		judge: func(q *resource, id resourceID) (bool, resourceError) {
+			return a.judgeChanges(c, q, id, r.ValidateOnly)
+		},
 		ask: func(rest []resource) (outcomes, error) {
 			q := *r
 			q.Resources = rest
@@ -49,7 +51,7 @@ func (a *alterer) incrementalAlterConfigs(c *conn.Call, r *kmsg.IncrementalAlter
 
 // judgeChanges validates the changes of one resource. It also applies changes of log levels, unless
 // validateOnly is set.
-func (a *alterer) judgeChanges(c *conn.Call, q *kmsg.IncrementalAlterConfigsRequestResource, id resourceID, validateOnly bool) (done bool, e refusal) {
+func (a *alterer) judgeChanges(c *conn.Call, q *kmsg.IncrementalAlterConfigsRequestResource, id resourceID, validateOnly bool) (done bool, e resourceError) {
 	changeOf := func(c *kmsg.IncrementalAlterConfigsRequestResourceConfig) change {
 		return change{c.Name, c.Value, int8(c.Op)}
 	}
@@ -58,22 +60,24 @@ func (a *alterer) judgeChanges(c *conn.Call, q *kmsg.IncrementalAlterConfigsRequ
 	case int8(id.typ) == image.BrokerLoggerResource:
 		return true, a.alterLoggers(c, q, validateOnly)
 	default:
-		e = a.checkResource(c, id, func() (map[string]string, refusal) { return applyChanges(a.present(id.name), q.Configs, changeOf) })
+		e = a.checkResource(c, id, func() (map[string]string, resourceError) {
+			return applyChanges(a.present(id.name), q.Configs, changeOf)
+		})
 	}
 	return false, e
 }
 
 // alterLoggers validates changes of log levels. Unless validateOnly is set, it also adds them to the
 // audit log and applies them.
-func (a *alterer) alterLoggers(c *conn.Call, q *kmsg.IncrementalAlterConfigsRequestResource, validateOnly bool) refusal {
+func (a *alterer) alterLoggers(c *conn.Call, q *kmsg.IncrementalAlterConfigsRequestResource, validateOnly bool) resourceError {
 	var granted []authz.Grant
 	client := a.access.of(c)
 	client.granted = &granted
 	if !client.cluster(opAlterConfigs) {
-		return refusal{kerr.ClusterAuthorizationFailed, kerr.ClusterAuthorizationFailed.Description}
+		return resourceError{kerr.ClusterAuthorizationFailed, kerr.ClusterAuthorizationFailed.Description}
 	}
 	if code, text := a.loggers.Check(a.node, q); code != nil || validateOnly {
-		return refusal{code, text}
+		return resourceError{code, text}
 	}
 	part := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	part.Resources = append(part.Resources, *q)
@@ -82,8 +86,8 @@ func (a *alterer) alterLoggers(c *conn.Call, q *kmsg.IncrementalAlterConfigsRequ
 		old[l.Name] = levels[l.Name]
 	}
 	if err := a.record(c, old, part, granted); err != nil {
-		return refusal{kerr.PolicyViolation, kerr.PolicyViolation.Description}
+		return resourceError{kerr.PolicyViolation, kerr.PolicyViolation.Description}
 	}
 	a.loggers.Apply(q)
-	return refusal{}
+	return resourceError{}
 }

@@ -41,7 +41,7 @@ func describeClientQuotasHandler(cluster *Cluster) Handle {
 	})
 }
 
-func checkQuotaFilter(components []kmsg.DescribeClientQuotasRequestComponent) refusal {
+func checkQuotaFilter(components []kmsg.DescribeClientQuotasRequestComponent) resourceError {
 	seen := map[string]bool{}
 	for _, c := range components {
 		switch {
@@ -50,7 +50,7 @@ func checkQuotaFilter(components []kmsg.DescribeClientQuotasRequestComponent) re
 		case seen[c.EntityType]:
 			return badRequest("Entity type %s cannot appear more than once in the filter.", c.EntityType)
 		case !slices.Contains(quotaTypes, c.EntityType):
-			return refusal{kerr.UnsupportedVersion, "Unsupported entity type " + c.EntityType}
+			return resourceError{kerr.UnsupportedVersion, "Unsupported entity type " + c.EntityType}
 		}
 		seen[c.EntityType] = true
 		switch int8(c.MatchType) {
@@ -70,7 +70,7 @@ func checkQuotaFilter(components []kmsg.DescribeClientQuotasRequestComponent) re
 	if seen["ip"] && len(seen) > 1 {
 		return badRequest("Invalid entity filter component combination. IP filter component should not be used with user or clientId filter component.")
 	}
-	return refusal{}
+	return resourceError{}
 }
 
 // quotaMatches reports whether every component of the filter matches a part of the entity. If r.Strict

@@ -43,14 +43,14 @@ const (
 	opSubtract = 3
 )
 
-// refusal is the error for one resource. The zero value means success. Every error has a text, except
+// resourceError is the error for one resource. The zero value means success. Every error has a text, except
 // an unexpected error.
-type refusal struct {
+type resourceError struct {
 	code *kerr.Error
 	text string
 }
 
-func (e refusal) wire() (code int16, text *string) {
+func (e resourceError) wire() (code int16, text *string) {
 	if e.code == nil {
 		return 0, nil
 	}
@@ -60,8 +60,8 @@ func (e refusal) wire() (code int16, text *string) {
 	return e.code.Code, &e.text
 }
 
-func badRequest(format string, args ...any) refusal {
-	return refusal{kerr.InvalidRequest, fmt.Sprintf(format, args...)}
+func badRequest(format string, args ...any) resourceError {
+	return resourceError{kerr.InvalidRequest, fmt.Sprintf(format, args...)}
 }
 
 // change is the change of one configuration key. In an AlterConfigs request the operation is always
@@ -74,7 +74,7 @@ type change struct {
 
 // checkShape refuses duplicate keys and null values. This applies to resources of all types. The function
 // changeOf converts the entries one at a time, because a request can have 300,000 of them.
-func checkShape[E any](entries []E, changeOf func(*E) change) refusal {
+func checkShape[E any](entries []E, changeOf func(*E) change) resourceError {
 	if distinct.HasDuplicates(entries, func(e *E) string { return changeOf(e).name }) {
 		return badRequest("Error due to duplicate config keys")
 	}
@@ -87,14 +87,14 @@ func checkShape[E any](entries []E, changeOf func(*E) change) refusal {
 	if len(nulls) > 0 {
 		return badRequest("Null value not supported for : %s", strings.Join(nulls, ", "))
 	}
-	return refusal{}
+	return resourceError{}
 }
 
 // checkIsThisBroker returns an error if a broker resource belongs to another broker. The name of the resource is
 // the id of a broker. An empty name stands for the default of all brokers, and is allowed.
-func (a *alterer) checkIsThisBroker(name string) refusal {
+func (a *alterer) checkIsThisBroker(name string) resourceError {
 	if name == "" {
-		return refusal{}
+		return resourceError{}
 	}
 	id, err := strconv.ParseInt(name, 10, 32)
 	if err != nil {
@@ -103,7 +103,7 @@ func (a *alterer) checkIsThisBroker(name string) refusal {
 	if ids.NodeID(id) != a.node {
 		return badRequest("Unexpected broker id, expected %d, but received %s", a.node, name)
 	}
-	return refusal{}
+	return resourceError{}
 }
 
 // present returns the current dynamic configuration of a broker resource.
@@ -121,7 +121,7 @@ func (a *alterer) present(name string) map[string]string {
 }
 
 // checkBroker validates the dynamic configuration that a broker resource would have after the changes.
-func (a *alterer) checkBroker(name string, props map[string]string) refusal {
+func (a *alterer) checkBroker(name string, props map[string]string) resourceError {
 	props, err := a.config.Expand(props)
 	if err != nil {
 		return badRequest("%s", err)
@@ -137,11 +137,11 @@ func (a *alterer) checkBroker(name string, props map[string]string) refusal {
 	if err := a.check(a.config.Static().Overlay(now...)); err != nil {
 		return badRequest("%s", err)
 	}
-	return refusal{}
+	return resourceError{}
 }
 
 // applyChanges makes the changes in the map props, and returns this map.
-func applyChanges[E any](props map[string]string, entries []E, changeOf func(*E) change) (map[string]string, refusal) {
+func applyChanges[E any](props map[string]string, entries []E, changeOf func(*E) change) (map[string]string, resourceError) {
 	for i := range entries {
 		switch ch := changeOf(&entries[i]); ch.op {
 		case opSet:
@@ -152,17 +152,17 @@ func applyChanges[E any](props map[string]string, entries []E, changeOf func(*E)
 			d, known := configs.Lookup(configs.Broker, ch.name)
 			word := map[int8]string{opAppend: "append", opSubtract: "subtract"}[ch.op]
 			if !known || d.Name != ch.name {
-				return nil, refusal{kerr.InvalidConfig, "Unknown config name: " + ch.name}
+				return nil, resourceError{kerr.InvalidConfig, "Unknown config name: " + ch.name}
 			}
 			if d.Type != configs.List {
-				return nil, refusal{kerr.InvalidConfig, "Config value " + word + " is not allowed for config key: " + ch.name}
+				return nil, resourceError{kerr.InvalidConfig, "Config value " + word + " is not allowed for config key: " + ch.name}
 			}
 			props[ch.name] = editList(d, props, *ch.value, ch.op)
 		default:
 			return nil, badRequest("Unknown operations type %d", ch.op)
 		}
 	}
-	return props, refusal{}
+	return props, resourceError{}
 }
 
 // editList returns the value of a list after opAppend or opSubtract. Elements that are
@@ -218,7 +218,7 @@ type alteration[Q any] struct {
 	named func(*Q) resourceID
 	// judge validates a resource. If the resource is a logger, the function also changes its log levels.
 	// It returns done=true if the controller has nothing to do for the resource.
-	judge func(*Q, resourceID) (done bool, e refusal)
+	judge func(*Q, resourceID) (done bool, e resourceError)
 	// ask sends resources to the controller, and blocks until the controller has answered.
 	ask   func(rest []Q) (outcomes, error)
 	reply func([]outcome)
@@ -234,7 +234,7 @@ func (x *alteration[Q]) run(all []Q) {
 	out, open := make([]outcome, len(all)), make([]int, 0, len(all))
 	for i := range all {
 		id := x.named(&all[i])
-		done, e := true, refusal{kerr.InvalidRequest, "Each resource must appear at most once."}
+		done, e := true, resourceError{kerr.InvalidRequest, "Each resource must appear at most once."}
 		if count[id] == 1 {
 			done, e = x.judge(&all[i], id)
 		}
@@ -289,16 +289,16 @@ func forwardedAs[R kmsg.Response](a *alterer, c *conn.Call, req kmsg.Request) (R
 // configuration, and validates this configuration. The controller validates resources of other types.
 // The client's permission for a broker is checked before the validation, because the validation reads
 // files that the new configuration names.
-func (a *alterer) checkResource(c *conn.Call, r resourceID, wanted func() (map[string]string, refusal)) refusal {
+func (a *alterer) checkResource(c *conn.Call, r resourceID, wanted func() (map[string]string, resourceError)) resourceError {
 	switch int8(r.typ) {
 	case image.TopicResource, image.ClientMetricsResource, image.GroupResource:
-		return refusal{} // the controller validates resources of these types
+		return resourceError{} // the controller validates resources of these types
 	case image.BrokerResource:
 		if e := a.checkIsThisBroker(r.name); e.code != nil {
 			return e
 		}
 		if client := a.access.of(c); !client.cluster(opAlterConfigs) {
-			return refusal{kerr.ClusterAuthorizationFailed, kerr.ClusterAuthorizationFailed.Description}
+			return resourceError{kerr.ClusterAuthorizationFailed, kerr.ClusterAuthorizationFailed.Description}
 		}
 		props, e := wanted()
 		if e.code != nil {
@@ -311,12 +311,12 @@ func (a *alterer) checkResource(c *conn.Call, r resourceID, wanted func() (map[s
 
 // failed returns the result for a resource whose request could not be forwarded. The parameter err is
 // the reason.
-func failed(err error) refusal {
+func failed(err error) resourceError {
 	k := kerr.TypedErrorForCode(forward.Code(err))
 	if k == nil {
-		return refusal{}
+		return resourceError{}
 	}
-	return refusal{k, k.Description}
+	return resourceError{k, k.Description}
 }
 
 // errWrongReply means that the controller's response has the wrong type.
