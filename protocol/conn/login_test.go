@@ -86,7 +86,7 @@ func TestLogin(t *testing.T) {
 
 func TestBusyLoginIsNotRefused(t *testing.T) {
 	o := loginOptions(0)
-	o.Security.Sasl().Mechanisms[0].Start = sasl.NewPlain(func(_, _ string) (bool, error) { return false, sasl.ErrBusy })
+	o.Security.Sasl().Mechanisms[0].Start = sasl.NewPlain(func(_, _ string) (bool, sasl.PasswordID, error) { return false, 0, sasl.ErrBusy })
 	_, dial := serve(t, HandlerFunc(whoami), o, Options{})
 	if _, err := logIn(dial(), sasl.Plain, "secret"); !errors.Is(err, io.EOF) {
 		t.Errorf("got %v, want a closed connection, after which clients try again", err)

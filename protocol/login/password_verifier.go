@@ -6,7 +6,6 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"runtime"
-	"slices"
 	"sync"
 	"time"
 
@@ -49,29 +48,29 @@ func newPasswordVerifier(users sasl.ScramUsers) *passwordVerifier {
 		verified: map[passwordDigest]bool{}}
 }
 
-// check reports whether the user has this password for one of the SCRAM mechanisms. Its only error is sasl.ErrBusy.
-func (v *passwordVerifier) check(mechanisms []string, name, password string) (bool, error) {
-	if v.isVerified(v.candidates(mechanisms, name, password)) {
-		return true, nil
+// check returns 0 unless the user has this password for one of the SCRAM mechanisms. Its only error is sasl.ErrBusy.
+func (v *passwordVerifier) check(mechanisms []string, name, password string) (sasl.PasswordID, error) {
+	if id := v.findVerified(v.candidates(mechanisms, name, password)); id != 0 {
+		return id, nil
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), hashingWait)
 	defer cancel()
 	if v.hashing.Acquire(ctx, 1) != nil {
-		return false, sasl.ErrBusy
+		return 0, sasl.ErrBusy
 	}
 	defer v.hashing.Release(1)
 	// During the wait, the user may have been deleted, or may have logged in on another connection.
 	list := v.candidates(mechanisms, name, password)
-	if v.isVerified(list) {
-		return true, nil
+	if id := v.findVerified(list); id != 0 {
+		return id, nil
 	}
 	for _, c := range list {
 		if c.hash.Matches(c.credential, password) {
 			v.remember(c.digest)
-			return true, nil
+			return c.credential.PasswordID(), nil
 		}
 	}
-	return false, nil
+	return 0, nil
 }
 
 // candidates returns the credentials of each mechanism. A missing one is replaced by a credential that no password
@@ -93,10 +92,15 @@ func (v *passwordVerifier) candidates(mechanisms []string, name, password string
 	return list
 }
 
-func (v *passwordVerifier) isVerified(list []candidate) bool {
+func (v *passwordVerifier) findVerified(list []candidate) sasl.PasswordID {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return slices.ContainsFunc(list, func(c candidate) bool { return v.verified[c.digest] })
+	for _, c := range list {
+		if v.verified[c.digest] {
+			return c.credential.PasswordID()
+		}
+	}
+	return 0
 }
 
 func (v *passwordVerifier) remember(digest passwordDigest) {

@@ -29,7 +29,11 @@ func TestPasswordsWhileAllCoresForHashingAreBusy(t *testing.T) {
 		v := newPasswordVerifier(users)
 		want := func(name, password string, wantCorrect bool, wantErr error) {
 			t.Helper()
-			isCorrect, err := v.check([]string{sasl.ScramSHA512}, name, password)
+			id, err := v.check([]string{sasl.ScramSHA512}, name, password)
+			isCorrect := id != 0
+			if isCorrect && id != users.byName[name].PasswordID() {
+				t.Errorf("%s has logged in with another password", name)
+			}
 			if isCorrect != wantCorrect || !errors.Is(err, wantErr) {
 				t.Errorf("%s with %q: %v, %v; want %v, %v", name, password, isCorrect, err, wantCorrect, wantErr)
 			}

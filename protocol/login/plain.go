@@ -74,5 +74,8 @@ func (b *Builder) storedPasswords(s scope) (sasl.PasswordCheck, error) {
 	if b.verifier == nil {
 		b.verifier = newPasswordVerifier(b.Users)
 	}
-	return func(name, password string) (bool, error) { return b.verifier.check(mechanisms, name, password) }, nil
+	return func(name, password string) (bool, sasl.PasswordID, error) {
+		id, err := b.verifier.check(mechanisms, name, password)
+		return id != 0, id, err
+	}, nil
 }

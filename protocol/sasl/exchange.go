@@ -22,6 +22,8 @@ type Identity struct {
 	Principal principal.Principal
 	// Expires is the time, in ms since 1970, at which the client's credentials expire; 0 for never.
 	Expires int64
+	// Password is 0 unless the client has used a password of the cluster's metadata.
+	Password PasswordID
 }
 
 // Exchange is one run of a mechanism on the server's side. Step takes a message of the client,

@@ -49,6 +49,8 @@ type Login struct {
 	asked   string               // the name of the mechanism with which the client logged in first
 	expires time.Time            // the end of the session; zero for none
 	again   time.Time            // when the last re-authentication began
+
+	password PasswordID // of the last login
 }
 
 // InProgress reports whether the next request must be a message of an exchange.
@@ -97,6 +99,7 @@ func (l *Login) Step(message []byte, now time.Time) (answer []byte, done bool, s
 			l.who.Type, l.who.Name, id.Principal.Type, id.Principal.Name)
 	}
 	l.who, l.asked, l.exchange = &id.Principal, l.mechanism.Name, nil
+	l.password = id.Password
 	session, limited := l.session(id, now)
 	l.expires = time.Time{}
 	if limited {
@@ -131,6 +134,9 @@ func (l *Login) Repeated() bool { return !l.again.IsZero() }
 
 // Principal returns the client. It must have logged in.
 func (l *Login) Principal() principal.Principal { return *l.who }
+
+// Password returns Identity.Password of the last login.
+func (l *Login) Password() PasswordID { return l.password }
 
 // Explain returns the text for the client about an error of Step. Only a Refusal is passed on: any
 // other text could say whether a user exists.

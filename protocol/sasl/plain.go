@@ -12,8 +12,9 @@ import (
 // retry a refused login.
 var ErrBusy = errors.New("too many logins wait for the check of their passwords; the client may try again")
 
-// PasswordCheck reports whether a user has this password. Its only error is ErrBusy.
-type PasswordCheck func(name, password string) (bool, error)
+// PasswordCheck reports whether a user has this password, and which stored password that is, if any.
+// Its only error is ErrBusy.
+type PasswordCheck func(name, password string) (bool, PasswordID, error)
 
 // NewPlain returns the mechanism PLAIN (RFC 4616). A client may log in if one of the checks accepts its password.
 func NewPlain(checks ...PasswordCheck) Mechanism {
@@ -34,29 +35,32 @@ func (p plain) Step(_ int64, message []byte) ([]byte, *Identity, error) {
 	if name == "" {
 		return nil, nil, Refusal("Authentication failed: username not specified")
 	}
-	if err := p.admit(authzid, name, password); err != nil {
+	id, err := p.admit(authzid, name, password)
+	if err != nil {
 		return nil, nil, &claimError{name, err}
 	}
-	return []byte{}, user(name), nil
+	who := user(name)
+	who.Password = id
+	return []byte{}, who, nil
 }
 
-// admit returns nil if the client may log in.
-func (p plain) admit(authzid, name, password string) error {
+// admit returns no error if the client may log in.
+func (p plain) admit(authzid, name, password string) (PasswordID, error) {
 	refuse := func(reason string) error { return refusef("Authentication failed for user %s: %s", name, reason) }
 	if password == "" {
-		return refuse("password not specified")
+		return 0, refuse("password not specified")
 	}
 	for _, check := range p {
-		switch isCorrect, err := check(name, password); {
+		switch isCorrect, id, err := check(name, password); {
 		case err != nil:
-			return err
+			return 0, err
 		case isCorrect && authzid != "" && authzid != name:
-			return refuse("Client requested an authorization id that is different from username")
+			return 0, refuse("Client requested an authorization id that is different from username")
 		case isCorrect:
-			return nil
+			return id, nil
 		}
 	}
-	return refuse("Invalid username or password")
+	return 0, refuse("Invalid username or password")
 }
 
 // Passwords maps users to their passwords.
@@ -64,8 +68,8 @@ type Passwords map[string]string
 
 // Check is a PasswordCheck. It compares hashes, so that the time depends neither on the length of the password nor on
 // whether the user exists.
-func (p Passwords) Check(name, password string) (bool, error) {
+func (p Passwords) Check(name, password string) (bool, PasswordID, error) {
 	want, known := p[name]
 	a, b := sha256.Sum256([]byte(password)), sha256.Sum256([]byte(want))
-	return subtle.ConstantTimeCompare(a[:], b[:]) == 1 && known, nil
+	return subtle.ConstantTimeCompare(a[:], b[:]) == 1 && known, 0, nil
 }

@@ -123,6 +123,9 @@ func (s *scram) final(message string) ([]byte, *Identity, error) {
 	if !s.proves(m.proof, signed) || s.who == nil {
 		return nil, nil, errScramProof
 	}
+	if !s.who.Principal.TokenAuthenticated {
+		s.who.Password = s.credential.PasswordID()
+	}
 	signature := s.hash.mac(s.credential.ServerKey, signed)
 	return []byte("v=" + base64.StdEncoding.EncodeToString(signature)), s.who, nil
 }

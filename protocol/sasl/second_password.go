@@ -1,5 +1,10 @@
 package sasl
 
+import (
+	"crypto/sha256"
+	"encoding/binary"
+)
+
 // SecondPasswordSuffix follows a user's name in the name of the SCRAM credential that stores the user's second password.
 // Kafka's metadata has only one credential for each name and mechanism, and treats this one as another user.
 //
@@ -14,3 +19,12 @@ const (
 	// RevisionOption numbers the module. A running node takes the module from its file again when the number rises.
 	RevisionOption = "revision"
 )
+
+// PasswordID tells the stored passwords of a user apart. It never leaves the node.
+type PasswordID uint64
+
+// PasswordID returns a number other than 0 that changes with the password and with the salt.
+func (c Credential) PasswordID() PasswordID {
+	sum := sha256.Sum256(c.StoredKey)
+	return PasswordID(binary.BigEndian.Uint64(sum[:]) | 1)
+}

@@ -1,0 +1,41 @@
+package tlsconfig
+
+import (
+	"crypto/x509"
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/gregorbroker/gregor/tests/rig/certs"
+)
+
+func TestChainsThatOtherClientsRefuse(t *testing.T) {
+	root, _ := certs.NewCA("root")
+	other, _ := certs.NewCA("other")
+	expired, _ := certs.NewCAUntil("expired", nil, time.Unix(1e9, 0))
+	issuing, _ := certs.NewCAUntil("issuing", root, time.Time{})
+	leafOf := func(ca *certs.CA) *x509.Certificate {
+		id, err := ca.Issue("node", nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return id.Cert
+	}
+	leaf, selfSigned := leafOf(issuing), leafOf(nil)
+	type list = []*x509.Certificate
+	for name, test := range map[string]struct {
+		sent, trusted list
+		want          error
+	}{
+		"complete":             {list{leaf, issuing.Cert}, list{root.Cert}, nil},
+		"bundle":               {list{leaf, issuing.Cert}, list{issuing.Cert, root.Cert, expired.Cert}, nil},
+		"self-signed":          {list{selfSigned}, list{selfSigned}, nil},
+		"dropped intermediate": {list{leaf}, list{issuing.Cert, root.Cert}, ErrNoIntermediate},
+		"root is only sent":    {list{leaf, issuing.Cert, root.Cert}, list{issuing.Cert, other.Cert}, ErrNoRoot},
+		"expired root":         {list{leafOf(expired)}, list{expired.Cert}, ErrNoRoot},
+	} {
+		if err := CheckPortable(test.sent, test.trusted); !errors.Is(err, test.want) {
+			t.Errorf("%s: %v, want %v", name, err, test.want)
+		}
+	}
+}
