@@ -6,6 +6,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/gregorbroker/gregor/broker/quota"
 	"github.com/gregorbroker/gregor/broker/registry"
 	"github.com/gregorbroker/gregor/broker/replica"
@@ -15,9 +18,8 @@ import (
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/protocol/refusal"
 	"github.com/gregorbroker/gregor/storage/partlog"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // Produce (v3–v13)
@@ -449,7 +451,7 @@ func (p *produceCall) reply() {
 	case p.req.Acks != 0:
 		p.c.Reply(p.resp)
 	case failed != 0:
-		p.c.Close(fmt.Errorf("produce with acks=0 failed: %w", kerr.ErrorForCode(failed)))
+		p.c.Close(refusal.Unacknowledged.Wrap(fmt.Errorf("produce with acks=0 failed: %w", kerr.ErrorForCode(failed))))
 	default:
 		p.c.NoReply()
 	}

@@ -393,6 +393,7 @@ func (f *fetchCall) readOne(r *read, i int, left int, first bool) {
 	}
 	if err != nil {
 		r.code = Code(err)
+		f.explainDeletedOffset(r)
 		if r.part != nil && !errors.Is(err, replica.ErrMovedToRemote) { // the follower then needs the log start
 			r.res = nothingRead.res
 		}

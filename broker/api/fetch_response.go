@@ -2,8 +2,12 @@ package api
 
 import (
 	"encoding/binary"
+	"fmt"
 	"slices"
 	"sync"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/broker/fetchsession"
 	"github.com/gregorbroker/gregor/broker/replica"
@@ -11,10 +15,9 @@ import (
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/frame"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/protocol/refusal"
 	"github.com/gregorbroker/gregor/protocol/schema/wire"
 	"github.com/gregorbroker/gregor/storage/partlog"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // A Fetch response is encoded here and not by kmsg, because its records are not in memory. All other
@@ -78,6 +81,20 @@ func (f *fetchCall) reply(interim bool) (open bool) {
 	*head = e.dst
 	heads.Put(head)
 	return interim
+}
+
+// explainDeletedOffset records that a consumer has missed records. Once the consumer has reset its offset, nothing
+// else shows the loss.
+func (f *fetchCall) explainDeletedOffset(r *read) {
+	if r.code != kerr.OffsetOutOfRange.Code || r.part == nil {
+		return
+	}
+	from, start := r.options.From, r.res.LogStart
+	// Applications ask for offset 0 to get whatever is left, and a single offset may be a transaction marker.
+	if from > 0 && start-from > 1 {
+		f.c.ExplainError(&refusal.Error{Reason: refusal.OffsetDeleted, Partition: r.part.TP().String(),
+			Err: fmt.Errorf("offsets %d to %d are deleted", from, start-1)})
+	}
 }
 
 // isFailedFetch reports whether Kafka counts a partition with this error code as a failed fetch. It does not count

@@ -6,6 +6,7 @@ import (
 	"github.com/gregorbroker/gregor/broker/node/monitor"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/conn"
+	"github.com/gregorbroker/gregor/protocol/refusal"
 )
 
 // newHTTPServer returns the function that opens the HTTP port, if there is one. The port opens before the client ports and closes
@@ -65,7 +66,7 @@ func (n *Node) servers() (list []*conn.Server) {
 // failedHandshakes returns the number of TLS handshakes that have failed on all listeners.
 func (n *Node) failedHandshakes() (failed int64) {
 	for _, s := range n.servers() {
-		failed += s.Counters().FailedHandshakes.Load()
+		failed += s.Refusals().Total(refusal.TLSFailed) + s.Refusals().Total(refusal.TLSAbsent)
 	}
 	return failed
 }
@@ -84,7 +85,7 @@ func (n *Node) sources() []monitor.Source {
 	if n.authorizer != nil {
 		list = append(list, monitor.Authorizer(n.authorizer.Allowed.Load, n.authorizer.Denied.Load))
 	}
-	list = append(list, monitor.Calls(n.callCounts...))
+	list = append(list, monitor.Calls(n.callCounts...), monitor.Refusals(n.servers()...))
 	list = append(list, monitor.Requests(n.servers()...), monitor.Connections(n.servers()...), monitor.Idle(n.servers()...), monitor.DiskIO)
 	if b := n.broker; b != nil {
 		of := b.MetricSources()

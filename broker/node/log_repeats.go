@@ -1,8 +1,6 @@
 package node
 
 import (
-	"fmt"
-	"net"
 	"strings"
 	"sync"
 	"time"
@@ -13,7 +11,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/usage"
 )
 
-// Limits for the lines of one minute. A subject is one address, group or transactional id, and these are the three kinds.
+// Limits for the lines of one minute. A subject is one group or transactional id, and these are the two kinds.
 const (
 	linesPerSubject = 100
 	linesPerKind    = 2000
@@ -60,12 +58,8 @@ type logSubject struct{ kind, name string }
 
 func subjectOf(fields []zapcore.Field) (_ logSubject, found bool) {
 	for _, f := range fields {
-		switch f.Key {
-		case "group", "transactionalId":
+		if f.Key == "group" || f.Key == "transactionalId" {
 			return logSubject{f.Key, usage.Shorten(f.String)}, true
-		case "peer":
-			host, _, err := net.SplitHostPort(fmt.Sprint(f.Interface))
-			return logSubject{f.Key, host}, err == nil
 		}
 	}
 	return logSubject{}, false

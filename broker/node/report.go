@@ -97,6 +97,7 @@ func (h *reporter) report(ctx context.Context, wanted extensions.ReportRequest) 
 		Listeners: h.listenerSecurity(layers.Values), Overrides: overrides(layers),
 		Stalled: h.stalledWork(), Links: h.links().testLinks(ctx, wanted.Voters),
 		Duplicates: n.controller.Duplicates(), Members: h.members(), Fallbacks: fallback.All(),
+		Refused: h.refusedClients(), OldLogins: h.oldLogins(),
 	}
 	if n.broker != nil {
 		out.ClientState = n.broker.ClientState()
@@ -120,7 +121,7 @@ func (h *reporter) report(ctx context.Context, wanted extensions.ReportRequest) 
 	return out
 }
 
-// reportFiles reports only the credentials, after the node has read its files. It returns no report while they are
+// reportFiles reports only what a rotation needs, after the node has read its files. It returns no report while they are
 // being read, because the former credentials would look like files that were not copied.
 func (h *reporter) reportFiles() []extensions.NodeReport {
 	ctx, cancel := context.WithTimeout(h.n.killed, reloadWait)
@@ -129,7 +130,7 @@ func (h *reporter) reportFiles() []extensions.NodeReport {
 	if ctx.Err() != nil {
 		return nil
 	}
-	return []extensions.NodeReport{{Node: h.n.cfg.ID, Credentials: h.credentials()}}
+	return []extensions.NodeReport{{Node: h.n.cfg.ID, Credentials: h.credentials(), OldLogins: h.oldLogins()}}
 }
 
 func (h *reporter) credentials() map[string]extensions.Credentials {

@@ -28,7 +28,10 @@ var scramNumbers = map[string]int8{sasl.ScramSHA256: image.ScramSHA256, sasl.Scr
 
 // User implements sasl.ScramUsers.
 func (u *scramUsers) User(mechanism, name string) (sasl.Credential, bool) {
-	img := u.current.Load()
+	return userCredential(u.current.Load(), mechanism, name)
+}
+
+func userCredential(img *image.Image, mechanism, name string) (sasl.Credential, bool) {
 	if img == nil || strings.HasSuffix(name, sasl.SecondPasswordSuffix) {
 		return sasl.Credential{}, false
 	}

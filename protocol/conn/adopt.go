@@ -64,8 +64,8 @@ func (s *Server) find(name string) *listener {
 
 // startNow refuses a connection at a limit, because only the goroutine of the port may wait for a slot.
 func (s *Server) startNow(c *Conn) error {
-	if s.add(c.ln, c) != added {
-		s.counters.Refused.Add(1)
+	if err := s.add(c.ln, c); err != nil {
+		c.recordError(err)
 		c.nc.Close()
 		return errRefused
 	}

@@ -161,7 +161,7 @@ func (s *Server) checkConns() (period time.Duration, stop bool) {
 		}
 	}
 	for _, c := range s.tooMany() {
-		ended[c] = fmt.Errorf("%w: at most %d may be open (max.connections)", ErrTooMany, s.limits.Total)
+		ended[c] = fmt.Errorf("%w: at most %d may be open (max.connections)", errFull, s.limits.Total)
 	}
 	period = s.checkPeriod()
 	s.mu.Unlock()

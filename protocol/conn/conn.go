@@ -14,6 +14,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/apikey"
 	"github.com/gregorbroker/gregor/protocol/frame"
 	"github.com/gregorbroker/gregor/protocol/principal"
+	"github.com/gregorbroker/gregor/protocol/refusal"
 	"github.com/gregorbroker/gregor/protocol/usage"
 )
 
@@ -58,6 +59,7 @@ type Conn struct {
 	authenticated atomic.Bool
 	loginDue      int64                               // when the connection becomes slow if it is not authenticated, in ns since epoch
 	who           atomic.Pointer[principal.Principal] // nil: anonymous
+	password      atomic.Uint64                       // the sasl.PasswordID of the last login
 	act           activity
 	unread        atomic.Int64               // the bytes that unreadReplies counts for this connection
 	unreadOwner   atomic.Pointer[fair.Owner] // of the last such reply
@@ -152,8 +154,8 @@ func (c *Conn) readCalls() error {
 		c.handle(call)
 		c.in.answersLater = !call.finished.Load()
 		c.releaseBudget(call)
-		if c.login != nil && c.login.failed != nil {
-			return c.closeAfterReplies(c.login.failed)
+		if c.login != nil && c.login.hasFailed {
+			return c.closeAfterReplies(errClosing)
 		}
 		if c.serveSwitched != nil {
 			return c.runSwitched()
@@ -170,9 +172,11 @@ func (c *Conn) rejectFrame(err error) error {
 	return c.closeAfterReplies(err)
 }
 
-// CloseAfterReplies closes the connection when all requests have their replies, and logs nothing. Later requests
-// are not handled. Only the goroutine of Handle may call it.
-func (c *Conn) CloseAfterReplies() { _ = c.closeAfterReplies(errClosing) }
+// CloseAfterReplies closes the connection when all requests have their replies, so that the client asks for metadata.
+// Later requests are not handled. Only the goroutine of Handle may call it.
+func (c *Conn) CloseAfterReplies() { _ = c.closeAfterReplies(errRedirected) }
+
+var errRedirected = refusal.Redirected.Wrap(errors.New("the client's metadata is outdated"))
 
 // closeAfterReplies closes the connection when all requests have their replies.
 func (c *Conn) closeAfterReplies(err error) error {
@@ -193,6 +197,7 @@ func (c *Conn) releaseBudget(call *Call) {
 	}
 }
 
+// errClosing ends a connection without a log line. Any refusal is recorded already.
 var errClosing = errors.New("closed by a request or by shutdown")
 
 // enqueue waits until the call may be handled, and appends it to the queue. It returns false if the
@@ -498,7 +503,7 @@ func (c *Conn) end(err error) {
 	for _, f := range watchers {
 		f()
 	}
-	c.srv.logEnd(c, err)
+	c.recordError(err)
 }
 
 // close closes the network connection. With TLS, the client is first told that the connection ends.

@@ -2,10 +2,15 @@ package conn
 
 import (
 	"cmp"
+	"errors"
+	"fmt"
 	"math"
 	"net"
 	"net/netip"
 	"slices"
+	"time"
+
+	"github.com/gregorbroker/gregor/protocol/refusal"
 )
 
 // Limits restrict the number of connections of a Server. Connections within the process are not
@@ -55,45 +60,53 @@ func (s *Server) notifyListeners() {
 	}
 }
 
+// Errors of the limits for connections.
+var (
+	errFull           = refusal.ConnectionLimit.Wrap(errors.New("too many connections"))
+	errAddressRate    = refusal.AddressRate.Wrap(errors.New("the address exceeds its connection_creation_rate"))
+	errConnectionRate = refusal.ConnectionRate.Wrap(errors.New("the clients exceed max.connection.creation.rate"))
+)
+
+// recountWait is the time after which a waiting connection counts again, so that doctor sees that the wait lasts.
+// The connections behind it wait in the kernel, where the server cannot count them.
+const recountWait = 10 * time.Second
+
 // waitForSlot waits until the limits allow another connection. It returns false if the connection must be closed.
 func (s *Server) waitForSlot(ln *listener, c *Conn) bool {
 	for {
-		switch s.add(ln, c) {
-		case added:
+		err := s.add(ln, c)
+		if err == nil {
 			return true
-		case refused:
+		}
+		c.recordError(err)
+		if !errors.Is(err, errFull) {
 			return false
 		}
-		<-ln.changed // also signalled when the server or the listener closes
+		select {
+		case <-ln.changed: // also signalled when the server or the listener closes
+		case <-time.After(recountWait):
+		}
 	}
 }
 
-type admission int
-
-const (
-	added admission = iota
-	refused
-	full // a limit is reached; the connection must wait
-)
-
-// add accepts the connection c and counts it, if the limits allow it.
-func (s *Server) add(ln *listener, c *Conn) admission {
+// add accepts the connection c and counts it, if the limits allow it. After errFull, the connection may wait.
+func (s *Server) add(ln *listener, c *Conn) error {
 	ip := addrOf(c.nc)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closing || ln.closed {
-		return refused
+		return ErrServerClosed
 	}
 	if ip.IsValid() {
 		if s.isFull(ln) {
-			return full
+			return errFull
 		}
 		limit, own := s.limits.Addresses[ip]
 		if !own {
 			limit = s.limits.PerAddress
 		}
 		if s.perAddress[ip] >= limit {
-			return refused
+			return refusal.AddressLimit.Wrap(fmt.Errorf("the address may have at most %d connections (max.connections.per.ip)", limit))
 		}
 		s.perAddress[ip]++
 		s.remote++
@@ -109,7 +122,7 @@ func (s *Server) add(ln *listener, c *Conn) admission {
 	s.wg.Add(1)
 	s.counters.Accepted.Add(1)
 	s.counters.Open.Add(1)
-	return added
+	return nil
 }
 
 func (s *Server) isFull(ln *listener) bool {

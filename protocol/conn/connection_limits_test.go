@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/gregorbroker/gregor/protocol/apikey"
+	"github.com/gregorbroker/gregor/protocol/refusal"
 )
 
 // serveTwo opens the listeners CLIENTS and BROKERS, and returns a function that connects to one of them.
@@ -107,6 +108,7 @@ func TestCloseWithWaitingConnections(t *testing.T) {
 	s, dial := serveTwo(t, l)
 	full := dial("CLIENTS")
 	waitUntil(t, func() bool { return countStacks("conn.(*Server).waitForSlot(") == 1 })
+	waitUntil(t, func() bool { return s.Refusals().Total(refusal.ConnectionLimit) > 0 })
 	s.Close()
 	mustBeClosed(t, full)
 }

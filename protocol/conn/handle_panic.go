@@ -43,7 +43,6 @@ func (c *Conn) handle(call *Call) {
 		return
 	}
 	if c.login == nil && call.Header.Key == apikey.SaslHandshake {
-		c.srv.logRefusal(c, "Failed authentication", errUnexpectedLogin)
 		c.countFailedLogin(errUnexpectedLogin)
 	}
 	call.started = time.Now()

@@ -508,7 +508,7 @@ func TestLogOfUnsupportedClients(t *testing.T) {
 		}
 		c.Close(fmt.Errorf("%w: for a test", ErrNotServed))
 	}), ListenerOptions{}, Options{Logger: zap.New(core)})
-	for _, last := range [][]byte{request(apikey.Fetch, 2, 2), request(apikey.Fetch, 2, 2), request(apikey.Metadata, 1, 2)} {
+	for _, last := range [][]byte{request(apikey.Fetch, 2, 2), request(apikey.Fetch, 2, 2), request(apikey.Fetch, 2, 2)} {
 		c := dial()
 		c.Write(append(request(apikey.ApiVersions, 0, 1), last...))
 		readReply(t, c)

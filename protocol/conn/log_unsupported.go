@@ -1,14 +1,16 @@
 package conn
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
-	"time"
+
+	"go.uber.org/zap"
 
 	"github.com/gregorbroker/gregor/protocol/apikey"
 	"github.com/gregorbroker/gregor/protocol/frame"
-	"go.uber.org/zap"
+	"github.com/gregorbroker/gregor/protocol/refusal"
 )
 
 // ErrNotServed means that a listener does not serve a request key or version. The handler then closes
@@ -28,20 +30,15 @@ type unsupportedError struct {
 func (c *Conn) describeClient(h frame.Header, err error) error {
 	for _, e := range []error{frame.ErrUnsupportedVersion, frame.ErrUnsupportedKey, ErrNotServed} {
 		if errors.Is(err, e) {
-			return &unsupportedError{err, h, strings.TrimSpace(c.software[0] + " " + c.software[1])}
+			c.Usage.SetClientID(h.ClientID) // the reader skips this for a header with an error
+			return refusal.Unsupported.Wrap(&unsupportedError{err, h, strings.TrimSpace(c.software[0] + " " + c.software[1])})
 		}
 	}
 	return err
 }
 
-func (s *Server) logUnsupported(c *Conn, e *unsupportedError) {
-	client, software := shortened(e.header.ClientID), shortened(e.software)
-	if !s.unsupported.Due(addrOf(c.nc).String()+" "+client, time.Now()) {
-		return
-	}
-	if software == "" {
-		software = "not given"
-	}
+// fields returns the details for the log line.
+func (e *unsupportedError) fields() []zap.Field {
 	served, cure := "no version", "use a client library that supports Kafka 4"
 	if key, ok := apikey.Lookup(e.header.Key); ok && key.Max >= key.Min {
 		served = fmt.Sprintf("%d to %d", key.Min, key.Max)
@@ -54,7 +51,6 @@ func (s *Server) logUnsupported(c *Conn, e *unsupportedError) {
 			cure = "the client is newer than this broker: let it ask for the versions served (ApiVersions), or use an older library"
 		}
 	}
-	s.log.Warn("Disconnected a client because its request is not served", zap.String("clientId", client),
-		zap.String("software", software), zap.Stringer("request", e.header.Key), zap.Int16("version", e.header.Version),
-		zap.String("served", served), zap.String("cure", cure), zap.String("listener", c.ln.name), zap.Stringer("peer", c.nc.RemoteAddr()))
+	return []zap.Field{zap.String("software", cmp.Or(shortened(e.software), "not given")), zap.Stringer("request", e.header.Key),
+		zap.Int16("version", e.header.Version), zap.String("served", served), zap.String("cure", cure)}
 }

@@ -7,11 +7,13 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/gregorbroker/gregor/protocol/apikey"
-	"github.com/gregorbroker/gregor/protocol/frame"
-	"github.com/gregorbroker/gregor/protocol/sasl"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/protocol/apikey"
+	"github.com/gregorbroker/gregor/protocol/frame"
+	"github.com/gregorbroker/gregor/protocol/refusal"
+	"github.com/gregorbroker/gregor/protocol/sasl"
 )
 
 // login is the SASL state of a connection. Only the reader uses it.
@@ -23,17 +25,14 @@ type login struct {
 	// requestSeen is set after the client has sent an ApiVersions request before the login. As in Kafka, only
 	// one such request is answered.
 	requestSeen bool
-	// failed is the reason why the connection must be closed after its last reply.
-	failed error
+	// hasFailed means that the connection must be closed after its last reply.
+	hasFailed bool
 }
 
-// loginError is the reason why a connection was closed before or during a login.
-type loginError struct{ error }
-
-var errUnexpectedLogin = errors.New("the peer tries to log in, but this listener has no SASL")
+var errUnexpectedLogin = refusal.LoginFailed.Wrap(errors.New("the peer tries to log in, but this listener has no SASL"))
 
 // errSessionExpired is the error of a request after the end of a session (KIP-368).
-var errSessionExpired = errors.New("the session has expired and the client has not authenticated again")
+var errSessionExpired = refusal.SessionExpired.Wrap(errors.New("the session has expired and the client has not authenticated again"))
 
 // handleLogin handles the requests of a login. It also refuses other requests while the client has not
 // logged in. It returns false if the handler must answer the request.
@@ -135,6 +134,7 @@ func (c *Conn) stepLogin(call *Call, message []byte) (answer []byte, session tim
 	if done {
 		c.login.withoutRequests = false
 		c.SetPrincipal(c.login.Principal())
+		c.password.Store(uint64(c.login.Password()))
 		c.SetAuthenticated()
 		c.reportLogin(c.login.Mechanism(), nil)
 	}
@@ -144,11 +144,11 @@ func (c *Conn) stepLogin(call *Call, message []byte) (answer []byte, session tim
 // failLogin sends the response, if there is one, after connection.failed.authentication.delay.ms.
 // Then the reader closes the connection.
 func (c *Conn) failLogin(call *Call, resp kmsg.Response, err error) {
-	c.reportLogin(c.login.Mechanism(), err)
-	c.login.failed = loginError{err}
+	c.reportLogin(c.login.Mechanism(), refusal.LoginFailed.Wrap(err))
+	c.login.hasFailed = true
 	time.AfterFunc(c.ln.options.FailedLoginDelay, func() {
 		if resp == nil {
-			call.Close(loginError{err})
+			call.Close(errClosing)
 			return
 		}
 		call.Reply(resp)
@@ -163,7 +163,7 @@ func (c *Conn) nextMessage() (*Call, error) {
 	}
 	size := int(int32(binary.BigEndian.Uint32(in.buf[in.r:])))
 	if size < 0 || size > int(c.maxFrame()) {
-		return nil, fmt.Errorf("%w: SASL message of %d bytes, at most %d", ErrFrameSize, size, c.maxFrame())
+		return nil, refusal.LoginFailed.Wrap(fmt.Errorf("%w: SASL message of %d bytes, at most %d", ErrFrameSize, size, c.maxFrame()))
 	}
 	if err := c.fillBuffer(4 + min(size, minFrame)); err != nil {
 		return nil, err

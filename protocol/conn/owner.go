@@ -37,7 +37,7 @@ func (c *Call) Owner() *fair.Owner {
 // WarnOfOwner logs a warning about the request's application, at most once a minute.
 func (c *Call) WarnOfOwner(message string, detail zap.Field) {
 	s := c.Conn.srv
-	if s.refusals.Due(message+c.Owner().Application().String(), time.Now()) {
+	if s.ownerWarnings.Due(message+c.Owner().Application().String(), time.Now()) {
 		s.log.Warn(message, zap.Stringer("application", c.Owner()), detail)
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/gregorbroker/gregor/internal/neterr"
 	"github.com/gregorbroker/gregor/protocol/apikey"
 	"github.com/gregorbroker/gregor/protocol/frame"
+	"github.com/gregorbroker/gregor/protocol/refusal"
 )
 
 // Sizes of read buffers. The buffer of an idle connection has peekSmall bytes. It grows to peekLarge
@@ -36,11 +37,10 @@ const (
 // Errors that end a connection.
 var (
 	ErrFrameSize = errors.New("request size is out of bounds")
-	ErrTooMany   = errors.New("too many connections")
-	ErrSlow      = errors.New("too many connections are slow to send a request")
-	ErrBlocking  = errors.New("peer does not send the rest of a request, and other requests wait for its memory")
-	ErrIdle      = errors.New("connection was idle for too long")
-	ErrStalled   = errors.New("peer does not read its replies")
+	ErrSlow      = refusal.SlowSender.Wrap(errors.New("too many connections are slow to send a request"))
+	ErrBlocking  = refusal.SlowSender.Wrap(errors.New("peer does not send the rest of a request, and other requests wait for its memory"))
+	ErrIdle      = refusal.Idle.Wrap(errors.New("connection was idle for too long"))
+	ErrStalled   = refusal.SlowReader.Wrap(errors.New("peer does not read its replies"))
 )
 
 // input is the read side of a connection. Only the reader uses it.
@@ -105,7 +105,8 @@ func (c *Conn) frameSize() (int32, error) {
 	}
 	size := int32(binary.BigEndian.Uint32(in.buf[in.r:]))
 	if size < minFrame || size > c.maxFrame() {
-		return 0, fmt.Errorf("%w: %d, at most %d%s", ErrFrameSize, size, c.maxFrame(), otherProtocolHint(in.buf[in.r:]))
+		reason, hint := explainFrameSize(in.buf[in.r:in.w])
+		return 0, reason.Wrap(fmt.Errorf("%w: %d, at most %d%s", ErrFrameSize, size, c.maxFrame(), hint))
 	}
 	if err := c.fillBuffer(4 + minFrame); err != nil {
 		return 0, err
@@ -350,14 +351,22 @@ func isDisconnect(err error) bool {
 	return neterr.Is(err, syscall.ECONNRESET) || neterr.Is(err, syscall.EPIPE)
 }
 
-// otherProtocolHint returns the fix if the four bytes of a size are the start of TLS or HTTP, and otherwise "".
-func otherProtocolHint(start []byte) string {
+// explainFrameSize finds the protocol of a frame with an invalid size, from its first four or more bytes.
+func explainFrameSize(start []byte) (_ *refusal.Reason, hint string) {
 	switch string(start[:4]) {
 	case "GET ", "HEAD", "POST", "PUT ", "OPTI", "PRI ":
-		return "; the client speaks HTTP: give it the port of the metrics, the console or the schema registry"
+		return refusal.OtherProtocol, "; the client speaks HTTP: give it the port of the metrics, the console or the schema registry"
 	}
 	if string(start[:2]) == "\x16\x03" {
-		return "; the client speaks TLS: correct its security.protocol or its port"
+		return refusal.TLSUnexpected, "; the client speaks TLS: correct its security.protocol or its port"
 	}
-	return ""
+	if beginsRequest(start) {
+		return refusal.TooLarge, ""
+	}
+	return refusal.OtherProtocol, ""
+}
+
+// beginsRequest reports whether some bytes look like a size and the first byte of an API key, which no text does.
+func beginsRequest(start []byte) bool {
+	return len(start) > 4 && int32(binary.BigEndian.Uint32(start)) >= minFrame && start[4] == 0
 }

@@ -6,10 +6,12 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"time"
 
 	"github.com/gregorbroker/gregor/protocol/principal"
+	"github.com/gregorbroker/gregor/protocol/refusal"
 	"github.com/gregorbroker/gregor/protocol/sasl"
 )
 
@@ -33,6 +35,8 @@ type Security struct {
 	LoginDone func(LoginResult)
 	// ClientTLS returns the configuration for a connection to host; nil = no TLS.
 	ClientTLS func(host string) *tls.Config
+	// Trusted is the trust store of a command. It is nil if the command uses that of the system, or verifies nothing.
+	Trusted []*x509.Certificate
 	// Login authenticates this node on a connection that it has opened to host. It is called before the
 	// first request, and returns the connection to use for requests. nil = the listener needs no login.
 	Login func(ctx context.Context, nc net.Conn, host string) (net.Conn, error)
@@ -150,8 +154,6 @@ func (s *Security) secure(ctx context.Context, nc net.Conn, address string) (net
 // loaded machine need less than a second.
 const handshakeTimeout = 10 * time.Second
 
-var errHandshake = errors.New("TLS handshake")
-
 // handshake runs the TLS handshake of an accepted connection. It then sets the principal of the
 // connection from the client's certificate.
 func (c *Conn) handshake() error {
@@ -160,11 +162,8 @@ func (c *Conn) handshake() error {
 	}
 	c.nc.SetDeadline(time.Now().Add(handshakeTimeout))
 	if err := c.tls.Handshake(); err != nil {
-		if !isDisconnect(err) { // a disconnect is not counted, because some programs only check whether the port is open
-			c.srv.counters.FailedHandshakes.Add(1)
-			c.reportLogin(CertificateLogin, err)
-		}
-		return fmt.Errorf("%w: %w", errHandshake, err)
+		c.recordFailedHandshake(fmt.Errorf("TLS handshake: %w", err))
+		return errClosing
 	}
 	c.nc.SetDeadline(time.Time{})
 	c.mu.Lock()
@@ -182,9 +181,29 @@ func (c *Conn) identify() error {
 		return nil
 	}
 	who, err := identify(chain[0])
-	if err == nil {
-		c.SetPrincipal(who)
+	if err != nil {
+		c.reportLogin(CertificateLogin, refusal.LoginFailed.Wrap(err))
+		return errClosing
 	}
-	c.reportLogin(CertificateLogin, err)
-	return err
+	c.SetPrincipal(who)
+	c.reportLogin(CertificateLogin, nil)
+	return nil
+}
+
+var errAbandoned = refusal.TLSAbandoned.Wrap(errors.New("TLS handshake: the client has disconnected"))
+
+// recordFailedHandshake tells Kafka clients from port scanners and health checks, as far as their bytes differ.
+func (c *Conn) recordFailedHandshake(err error) {
+	header, isNoTLS := errors.AsType[tls.RecordHeaderError](err)
+	isForeign := isNoTLS && !beginsRequest(header.RecordHeader[:])
+	hasSentHello := c.tls.ConnectionState().Version != 0
+	switch {
+	case isDisconnect(err) && hasSentHello:
+		c.recordError(errAbandoned)
+	case isDisconnect(err): // the client has only checked that the port is open
+	case isForeign, IsTimeout(err), errors.Is(err, io.ErrUnexpectedEOF):
+		c.reportLogin(CertificateLogin, refusal.TLSAbsent.Wrap(err))
+	default:
+		c.reportLogin(CertificateLogin, refusal.TLSFailed.Wrap(err))
+	}
 }

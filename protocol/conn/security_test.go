@@ -17,8 +17,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/gregorbroker/gregor/protocol/principal"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/protocol/principal"
+	"github.com/gregorbroker/gregor/protocol/refusal"
 )
 
 // testSecurity returns settings for mutual TLS. Both sides use the same certificate, which belongs to
@@ -114,7 +116,7 @@ func TestUnfinishedHandshakeIsClosedAndCounted(t *testing.T) {
 		if took := time.Since(began); took != handshakeTimeout {
 			t.Errorf("closed after %v, want %v", took, handshakeTimeout)
 		}
-		if n := s.Counters().FailedHandshakes.Load(); n != 1 {
+		if n := s.Refusals().Total(refusal.TLSAbsent); n != 1 {
 			t.Errorf("%d failed handshakes, want 1", n)
 		}
 	})

@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
-	"fmt"
 	"net"
 	"net/netip"
 	"sync"
@@ -17,6 +16,7 @@ import (
 	"github.com/gregorbroker/gregor/internal/sleep"
 	"github.com/gregorbroker/gregor/protocol/invariant"
 	"github.com/gregorbroker/gregor/protocol/ktls"
+	"github.com/gregorbroker/gregor/protocol/refusal"
 	"github.com/gregorbroker/gregor/protocol/usage"
 )
 
@@ -71,7 +71,7 @@ func (o Options) withDefaults() Options {
 // Counters counts events since the start of the server. The exception is the field Open: it is the
 // present number of connections.
 type Counters struct {
-	Open, Accepted, Refused, FailedHandshakes, Panics, Requests, BytesIn, BytesOut atomic.Int64
+	Open, Accepted, Panics, Requests, BytesIn, BytesOut atomic.Int64
 
 	KernelTLS atomic.Int64 // connections whose encryption the kernel has taken over
 }
@@ -97,11 +97,11 @@ type Server struct {
 
 	kernelTLSError atomic.Pointer[error] // the first one
 
-	unsupported  LogLimit
-	refusals     LogLimit
-	slowAfter    time.Duration // see Options
-	maxSlow      int
-	maxSlowBytes int64
+	refusals      refusal.Table
+	ownerWarnings LogLimit
+	slowAfter     time.Duration // see Options
+	maxSlow       int
+	maxSlowBytes  int64
 
 	mu         sync.Mutex
 	listeners  []*listener
@@ -213,7 +213,7 @@ func (s *Server) accept(ln *listener) error {
 			return ErrServerClosed
 		}
 		delay = min(max(2*delay, 5*time.Millisecond), time.Second)
-		s.log.Warn("Cannot accept a connection; will try again", zap.String("listener", ln.name), zap.Error(err), zap.Duration("next", delay))
+		s.refuse(ln, nil, usage.Key{}, refusal.AcceptFailed.Wrap(err))
 		sleep.For(s.ctx, delay)
 	}
 }
@@ -227,12 +227,13 @@ func (s *Server) admit(ln *listener, nc net.Conn) bool {
 	}
 	delay, refuse := ln.options.Quotas.Accept(ln.name, addrOf(nc))
 	if refuse > 0 {
-		s.counters.Refused.Add(1)
+		s.refuse(ln, nc.RemoteAddr(), usage.Key{}, errAddressRate)
 		s.countRefusal(ln, nc)
 		time.AfterFunc(refuse, func() { nc.Close() })
 		return false
 	}
 	if delay > 0 {
+		s.refuse(ln, nc.RemoteAddr(), usage.Key{}, errConnectionRate)
 		sleep.For(s.ctx, delay)
 	}
 	return true
@@ -243,7 +244,6 @@ func (s *Server) admit(ln *listener, nc net.Conn) bool {
 func (s *Server) startConn(ln *listener, nc net.Conn) {
 	c := s.newConn(ln, nc)
 	if !s.waitForSlot(ln, c) {
-		s.counters.Refused.Add(1)
 		nc.Close()
 		return
 	}
@@ -281,45 +281,6 @@ func (s *Server) newConn(ln *listener, nc net.Conn) *Conn {
 	c.authenticated.Store(ln.options.MaxFrameUnauthenticated == 0)
 	return c
 }
-
-// logEnd logs why a connection ended, unless the client closed it.
-func (s *Server) logEnd(c *Conn, err error) {
-	if isDisconnect(err) || s.isClosing(c.ln) {
-		return
-	}
-	var unsupported *unsupportedError
-	if errors.As(err, &unsupported) {
-		s.logUnsupported(c, unsupported)
-		return
-	}
-	switch {
-	case errors.As(err, new(loginError)):
-		s.logRefusal(c, "Failed authentication", err)
-	case errors.Is(err, errHandshake), errors.Is(err, ErrFrameSize): // a TLS handshake looks like a huge frame
-		s.logRefusal(c, "Closed connection", err)
-	default:
-		s.log.Info("Closed connection", peerFields(c, err)...)
-	}
-}
-
-// logRefusal logs that a peer has the wrong protocol, certificate or login. Nodes try again many times per second.
-func (s *Server) logRefusal(c *Conn, message string, err error) {
-	subject := fmt.Sprintf("%v %s %.80s", addrOf(c.nc), c.ln.name, err) // the rest of the error may contain the time
-	switch {
-	case !c.ln.options.Security.ForNodes || IsTimeout(err):
-		s.log.Info(message, peerFields(c, err)...)
-	case s.refusals.Due(subject, time.Now()):
-		s.log.Warn(message, peerFields(c, err)...)
-	}
-}
-
-func peerFields(c *Conn, err error) []zap.Field {
-	return []zap.Field{zap.String("listener", c.ln.name), zap.Stringer("peer", c.nc.RemoteAddr()), zap.String("error", shortened(err.Error()))}
-}
-
-// shortened returns the first 500 characters of a text for the log. Clients choose parts of these texts, for
-// example the name of a user that does not exist, and may send half a megabyte before the login.
-func shortened(text string) string { return fmt.Sprintf("%.500s", text) }
 
 // isClosing reports whether the server or one of its listeners, ln, is closed or closing.
 func (s *Server) isClosing(ln *listener) bool {

@@ -50,6 +50,7 @@ func (c *Conn) countFailedLogin(err error) {
 		c.Usage.SetUser(user)
 	}
 	c.Usage.Count(time.Now(), extensions.FailedLogins)
+	c.recordError(err)
 }
 
 // countUsage counts a call whose reply was written at the time `sent`.
@@ -67,4 +68,7 @@ func (c *Conn) countUsage(call *Call, sent time.Time) {
 		r.BytesOut += call.regions[i].Len
 	}
 	c.Usage.Answered(sent, r)
+	if call.isRejected() {
+		call.recordRejection()
+	}
 }

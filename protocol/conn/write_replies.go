@@ -3,6 +3,7 @@ package conn
 import (
 	"io"
 	"net"
+	"slices"
 	"time"
 )
 
@@ -76,7 +77,7 @@ func (c *Conn) tryFlush() {
 	if len(batch) == 0 {
 		return
 	}
-	if !small(batch) {
+	if !small(batch) || slices.ContainsFunc(batch, (*Call).isRejected) { // a rejection is logged, which may block
 		go c.flushFrom(batch)
 		return
 	}

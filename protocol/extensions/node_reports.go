@@ -18,7 +18,7 @@ type ReportRequest struct {
 	Voters []ids.NodeID `json:"voters,omitempty"`
 	// Relay asks a broker for the reports of these controllers instead of its own. Clients often cannot reach controllers.
 	Relay []ids.NodeID `json:"relay,omitempty"`
-	// ReadsFiles makes the node look for new certificates and logins first, and report only its Credentials.
+	// ReadsFiles makes the node look for new certificates and logins first, and report only its Credentials and OldLogins.
 	ReadsFiles bool `json:"readsFiles,omitempty"`
 }
 
@@ -60,6 +60,25 @@ type NodeReport struct {
 	// WriteDelays is like SlowFollowers, for all followers with a lasting delay.
 	WriteDelays map[ids.NodeID]int64 `json:"writeDelays,omitempty"`
 	Probes      *Probes              `json:"probes,omitempty"`
+	Refused     []RefusedClients     `json:"refused,omitempty"`
+	// OldLogins are connected clients whose user has a second password, and that have logged in with another one.
+	OldLogins []UsageKey `json:"oldLogins,omitempty"`
+}
+
+// RefusedClients are the clients that a listener keeps refusing for one reason. The node sends the words, so that
+// doctor can also explain the reasons of later releases.
+type RefusedClients struct {
+	Reason   string `json:"reason"`
+	Listener string `json:"listener"`
+	Problem  string `json:"problem"`
+	Cure     string `json:"cure"`
+	// IsHarmful is false if port scanners and health checks are the usual cause.
+	IsHarmful bool  `json:"harmful,omitempty"`
+	Count     int64 `json:"count"`
+	// Addresses begins with the address that was refused most often. Client and Error describe its last refusal.
+	Addresses []string `json:"addresses"`
+	Client    UsageKey `json:"client"`
+	Error     string   `json:"error"`
 }
 
 // Disk is the space of a directory's file system, in bytes.

@@ -14,7 +14,7 @@ import (
 
 // Command returns the security settings of a command that connects to a cluster. props are the
 // properties of a Java client: security.protocol, ssl.*, sasl.mechanism and sasl.jaas.config. See also AddJavaKeys.
-func Command(props map[string]string) (_ *conn.Security, err error) {
+func Command(props map[string]string) (*conn.Security, error) {
 	v, _ := configs.Resolve(props) // errors are ignored: they are about keys that only a node needs
 	out, protocol := &conn.Security{}, strings.ToUpper(props["security.protocol"])
 	switch protocol {
@@ -23,7 +23,7 @@ func Command(props map[string]string) (_ *conn.Security, err error) {
 		return nil, fmt.Errorf("security.protocol: %s: use SASL_SSL, SSL, SASL_PLAINTEXT or PLAINTEXT", props["security.protocol"])
 	}
 	if strings.HasSuffix(protocol, "SSL") {
-		if out.ClientTLS, err = commandTLS(props, v); err != nil {
+		if err := setCommandTLS(out, props, v); err != nil {
 			return nil, err
 		}
 	}
@@ -36,19 +36,23 @@ func Command(props map[string]string) (_ *conn.Security, err error) {
 	return out, nil
 }
 
-func commandTLS(props clientProperties, v *configs.Values) (func(host string) *tls.Config, error) {
+func setCommandTLS(of *conn.Security, props clientProperties, v *configs.Values) error {
 	l, err := tlsconfig.Load(v, tlsconfig.Options{Name: "client", ClientOnly: true})
 	if err != nil {
-		return nil, err
+		return err
 	}
 	verifies, err := props.verifiesServer()
-	return func(host string) *tls.Config {
+	if verifies {
+		of.Trusted = l.Trusted()
+	}
+	of.ClientTLS = func(host string) *tls.Config {
 		c := l.Client(host)
 		if !verifies {
 			c.VerifyConnection = nil
 		}
 		return c
-	}, err
+	}
+	return err
 }
 
 func (s scope) setLogin(of *conn.Security) error {

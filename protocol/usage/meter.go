@@ -67,6 +67,13 @@ func (m *Meter) SetSoftware(software string) {
 	m.row.Software = Shorten(software)
 }
 
+// Names returns the names of the connection's client, as far as they are known.
+func (m *Meter) Names() Key {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.row.UsageKey
+}
+
 // Request describes a request that has ended.
 type Request struct {
 	Key               apikey.Key

@@ -1,0 +1,30 @@
+package conn
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/gregorbroker/gregor/protocol/sasl"
+	"github.com/gregorbroker/gregor/protocol/usage"
+)
+
+// PasswordLogin is a client that has logged in with a stored password.
+type PasswordLogin struct {
+	Client   usage.Key
+	Password sasl.PasswordID
+}
+
+// PasswordLogins returns the logins of the open connections.
+func (s *Server) PasswordLogins() map[PasswordLogin]bool {
+	s.mu.Lock()
+	conns := slices.Collect(maps.Keys(s.conns))
+	s.mu.Unlock()
+	logins := map[PasswordLogin]bool{}
+	for _, c := range conns {
+		if password := sasl.PasswordID(c.password.Load()); password != 0 {
+			client := usage.Key{User: c.Principal().Name, ClientID: c.Usage.Names().ClientID, Address: addrOf(c.nc).String()}
+			logins[PasswordLogin{client, password}] = true
+		}
+	}
+	return logins
+}
