@@ -14,6 +14,7 @@ type Risk struct {
 	Cause        Cause
 	Racks        []string // the loss of any one of them is enough
 	Problem, Fix string
+	Topics       []string // sorted; nil for a risk of the quorum
 }
 
 type explanation struct{ reason, fix string }
@@ -58,11 +59,11 @@ func Risks(losses ...Loss) (risks []Risk) {
 			if cause == Cordoned {
 				e.fix = strings.Replace(e.fix, "RACK", strings.Join(losses[0].cordoned, "' or '--rack "), 1)
 			}
-			risks = append(risks, Risk{cause, racks, worst.describe(racks, e.reason), e.fix})
+			risks = append(risks, Risk{cause, racks, worst.describe(racks, e.reason), e.fix, slices.Sorted(maps.Keys(worst.Topics))})
 		}
 		if e := ofQuorum[cause]; quorumRacks != nil {
 			problem := lossOf(quorumRacks) + " would leave the quorum without a majority, because " + e.reason
-			risks = append(risks, Risk{cause, quorumRacks, problem, e.fix})
+			risks = append(risks, Risk{cause, quorumRacks, problem, e.fix, nil})
 		}
 	}
 	return risks

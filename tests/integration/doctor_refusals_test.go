@@ -2,6 +2,8 @@ package integration
 
 import (
 	"context"
+	"fmt"
+	"io"
 	"strings"
 	"testing"
 	"time"
@@ -58,9 +60,33 @@ func TestDoctorBlamesTheACLThatStopsAGroup(t *testing.T) {
 		_, err := c.CommandAt(1, cli.ACLCommand(), "allow", "User:ANONYMOUS", "describe", "--group", "bill")
 		c.Must(err)
 		time.Sleep(3 * usage.Period)
-		out := awaitDoctorText(c, `group bill: it makes no progress.*GROUP_AUTHORIZATION_FAILED \(user ANONYMOUS\).*acl allow`)
+		out := awaitDoctorText(c, `acl allow.*\nNote: group bill: it makes no progress.*GROUP_AUTHORIZATION_FAILED \(user ANONYMOUS\). As above`)
 		if strings.Contains(out, "group reset") {
 			t.Error("doctor advises to skip a good record")
 		}
+	})
+}
+
+func TestDoctorNamesRefusedConnectionsWhileTheyLast(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		c := rig.Start(t, rig.Options{Properties: map[string]string{"gregor.http.listener": "127.0.0.1:0"}})
+		greet := func(text string) {
+			for range 10 {
+				nc, err := c.Dial(c.Ctx, c.Addr(1))
+				c.Must(err)
+				fmt.Fprint(nc, text)
+				_, _ = io.ReadAll(nc)
+				nc.Close()
+			}
+		}
+		greet("GET /healthz HTTP/1.1\r\n\r\n")
+		awaitDoctorText(c, `Note: clients at 127.0.0.1: .*other-protocol, 10 times.*\nNothing is wrong`)
+		greet("\x16\x03\x01\x02\x00")
+		awaitDoctorText(c, `(?s)tls-unexpected, 10 times on listener \w+ of broker 1.*The cluster works, but read the notes`)
+		if page, err := c.Metrics(1); !strings.Contains(page, `gregor_refusals_total{reason="tls-unexpected"} 10`) {
+			t.Error("the metric is missing", err)
+		}
+		time.Sleep(30 * time.Second)
+		awaitDoctorText(c, `^Nothing is wrong`)
 	})
 }

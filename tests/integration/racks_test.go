@@ -356,3 +356,18 @@ func TestDoctorBlamesNobodyForItsTimeLimit(t *testing.T) {
 		}
 	})
 }
+
+func TestANewClusterPassesDoctorWhicheverRacksStartFirst(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		p := rig.Init(t, setup.Request{Controllers: rig.Hosts(t, 1), Brokers: rig.Hosts(t, 4)})
+		for i, rack := range []string{"a", "a", "b", "c"} {
+			p.Edit(1+i, "broker.rack="+rack)
+		}
+		for _, id := range []int{101, 1, 2, 3} {
+			p.Launch(id).AwaitOutput("Kafka Server started")
+		}
+		p.AwaitOutput("audit", cli.TopicCommand, "list")
+		p.Launch(4).AwaitOutput("Kafka Server started")
+		p.AwaitOutput(`(?s)Note: rack a: .*\(audit\).*Nothing is wrong.*This leaves out audit`, cli.DoctorCommand)
+	})
+}

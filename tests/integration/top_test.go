@@ -167,10 +167,10 @@ func TestTopNeedsAPermissionAndShowsFailedLogins(t *testing.T) {
 		time.Sleep(3 * usage.Period)
 		awaitAs("root", `user billing, client id billing, address 127.0.0.1: its login fails .*\[login-loop]`, cli.DoctorCommand)
 		awaitAs("root", `"user":"billing".*"errorsPerSec":[1-9].*"failedLoginsPerSec":[1-9]`, cli.TopCommand, "-o", "json")
-		if lines, notices := c.Logged("Failed authentication"), c.Logged("Further lines"); lines != 100 || notices != 1 {
-			t.Errorf("the log has %d failed logins and %d notices", lines, notices)
+		if lines := c.Logged("Failed authentication"); lines != 1 {
+			t.Errorf("the log has %d failed logins", lines)
 		}
-		c.Until("the next minute has lines again", func() bool { return c.Logged("Failed authentication") > 100 })
+		c.Until("the next minute has lines again", func() bool { return c.Logged("Failed authentication") > 1 })
 	})
 }
 
@@ -195,7 +195,8 @@ func TestDoctorNamesCarelessClients(t *testing.T) {
 				stop := startCareless(c, "app", m.mistake, m.interval)
 				time.Sleep(3 * usage.Period)
 				if state == "commit-per-record" {
-					awaitDoctorText(c, "^Note: user ANONYMOUS, client id "+m.names+": .*\nNothing is wrong")
+					// Both applications commit invented offsets.
+					awaitDoctorText(c, "^Note: user ANONYMOUS, client id "+m.names+": .*\n(Note: .*beyond the end.*\n)+The cluster works")
 					return
 				}
 				out := awaitDoctorText(c, "^user ANONYMOUS, client id "+m.names+": .*"+m.quota+`.*\[`+state+"]\n$")

@@ -1,8 +1,10 @@
 package doctor
 
 import (
+	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -11,6 +13,7 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/protocol/tlsconfig"
 	"github.com/gregorbroker/gregor/tools/human"
 )
 
@@ -51,20 +54,39 @@ func (r *Report) certificate(v *visit, now time.Time) {
 	}
 }
 
+// certificateChains is a check of the brokers' chains with this client's trust store. It adds notes, because such a
+// cluster works if all clients are Java or Go programs with this trust store.
+func (e *examination) certificateChains(context.Context) {
+	if e.dialer.Security == nil || len(e.dialer.Security.Trusted) == 0 {
+		return
+	}
+	for _, v := range e.answering {
+		where := atNode("broker", v.broker).name
+		switch err := tlsconfig.CheckPortable(v.certificates, e.dialer.Security.Trusted); {
+		case errors.Is(err, tlsconfig.ErrNoRoot):
+			e.warn(where, "librdkafka and other OpenSSL clients refuse the certificate with this client's trust store, because "+err.Error(),
+				"Add the root CA to the clients' trust store, or replace the root if it has expired")
+		case err != nil:
+			e.warn(where, "clients that trust only the root CA refuse the certificate, because "+err.Error(),
+				"Append the intermediate certificates to the broker's own in its key store")
+		}
+	}
+}
+
 // reportedCertificates is a check of the listeners that doctor does not visit. A node whose certificate has expired
 // cannot be asked, but the other nodes see that certificate when they connect.
-func (r nodeChecks) reportedCertificates(now time.Time) {
+func (r nodeChecks) reportedCertificates() {
 	for _, n := range r.nodes {
 		var ends groups[int64]
 		for _, listener := range slices.Sorted(maps.Keys(n.CertificateEnds)) {
 			ends.add(n.CertificateEnds[listener], listener)
 		}
 		for _, end := range ends.keys {
-			r.certificateEnd(n.Node, n.Broker, "its certificate for "+strings.Join(ends.names[end], ", "), time.UnixMilli(end), now)
+			r.certificateEnd(n.Node, n.Broker, "its certificate for "+strings.Join(ends.names[end], ", "), time.UnixMilli(end), r.now)
 		}
 		for _, l := range n.Links {
 			if l.ExpiredAt != 0 && l.To != ids.NoNode {
-				r.certificateEnd(l.To, l.ToBroker, "its certificate for "+l.Listener, time.UnixMilli(l.ExpiredAt), now)
+				r.certificateEnd(l.To, l.ToBroker, "its certificate for "+l.Listener, time.UnixMilli(l.ExpiredAt), r.now)
 			}
 		}
 	}

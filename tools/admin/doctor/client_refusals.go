@@ -25,7 +25,6 @@ func (e *examination) refusals(ctx context.Context) {
 	if len(refused) == 0 {
 		return
 	}
-	e.HasWarning = true
 	byTopic := e.usageByTopic(ctx)
 	for _, o := range refused[:min(len(refused), maxOffenders)] {
 		problem, fix := explainRefusal(o.sum.Refusal)
@@ -34,7 +33,7 @@ func (e *examination) refusals(ctx context.Context) {
 		if topics := o.writtenTopics(byTopic); len(topics) > 0 && o.sum.Refusal.Key == kmsg.Produce.Int16() {
 			problem += "; it writes to " + firstOf(topics)
 		}
-		e.note(o.where(), problem, fix)
+		e.warn(o.where(), problem, fix)
 	}
 }
 

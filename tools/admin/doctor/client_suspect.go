@@ -108,8 +108,9 @@ func (s *suspect) names() (row usage.Row) {
 	return row
 }
 
-func (s *suspect) where() string {
-	n := s.names()
+func (s *suspect) where() string { return clientName(s.names()) }
+
+func clientName(n usage.Row) string {
 	var parts []string
 	for _, part := range [][2]string{{"user", n.User}, {"client id", n.ClientID}, {"address", n.Address}, {"group", n.Group}} {
 		if part[1] != "" {

@@ -45,6 +45,13 @@ type clientChecks struct {
 	handlerNanos     int64    // of all applications in the complete periods
 }
 
+func (e *examination) clientHabits(ctx context.Context) {
+	ofClients := clientChecks{Report: e.Report}
+	ofClients.ask(ctx, e.answering)
+	e.clients = slices.Clone(ofClients.samples)
+	ofClients.judge()
+}
+
 // ask collects the samples.
 func (r *clientChecks) ask(ctx context.Context, brokers []*visit) {
 	answers, errs := make([][]extensions.UsagePeriod, len(brokers)), make([]error, len(brokers))
@@ -107,7 +114,7 @@ func (r *clientChecks) judge() {
 	// A quota that is too weak must not hide that the application still takes the time.
 	busy, others := findOffenders(takesMostTime(r.brokerCount, r.handlerNanos), familyKeys, r.samples)
 	for _, o := range busy {
-		r.note(o.where(), "its requests are slow and take most of the brokers' time, so other clients may have to wait",
+		r.warn(o.where(), "its requests are slow and take most of the brokers' time, so other clients may have to wait",
 			"See 'gregor top --by user'. If the disks are healthy, add brokers, or "+o.byteQuotaAdvice(r.brokerCount, others))
 	}
 	throttled, _ := findOffenders(exceedsQuota, familyKeys, others)
@@ -116,9 +123,8 @@ func (r *clientChecks) judge() {
 		writesAgain := o.sum.Counts[extensions.ProduceRequests] > 0 && o.sum.Counts[extensions.FailedRequests] == 0
 		return r.hasNoQuotas && writesAgain
 	})
-	r.HasWarning = r.HasWarning || len(busy)+len(throttled) > 0
 	for _, o := range throttled[:min(len(throttled), maxOffenders)] {
-		r.note(o.where(), "the brokers throttle it, because of a quota or a limit of their memory",
+		r.warn(o.where(), "the brokers throttle it, because of a quota or a limit of their memory",
 			"See 'gregor top --sort throttled' and 'gregor quota list'. "+
 				"A pause that has begun outlasts its quota, unless the client reconnects")
 	}

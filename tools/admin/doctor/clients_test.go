@@ -167,8 +167,8 @@ func TestOnlySlowRequestsThatTakeMostOfTheTimeAreNoted(t *testing.T) {
 			r.addPeriods(slices.Repeat([]ext.UsagePeriod{period}, usage.KeptPeriods))
 		}
 		r.judge()
-		if len(r.Notes) != c.notes || len(r.Findings) > 0 {
-			t.Errorf("%s: want %d notes and no finding, got %q and %v", name, c.notes, r.Notes, r.Findings)
+		if len(mergeNotes(r.notes)) != c.notes || len(r.Findings) > 0 {
+			t.Errorf("%s: want %d notes and no finding, got %q and %v", name, c.notes, mergeNotes(r.notes), r.Findings)
 		}
 	}
 }
@@ -195,8 +195,8 @@ func TestSlowProducerGetsAByteQuotaThatSparesOthers(t *testing.T) {
 			r.addPeriods(slices.Repeat([]ext.UsagePeriod{{Rows: rows}}, usage.KeptPeriods))
 		}
 		r.judge()
-		if len(r.Notes) != 1 || !strings.Contains(fmt.Sprint(r.Notes), c.want) {
-			t.Errorf("want one note with %q, got %q", c.want, r.Notes)
+		if len(mergeNotes(r.notes)) != 1 || !strings.Contains(fmt.Sprint(mergeNotes(r.notes)), c.want) {
+			t.Errorf("want one note with %q, got %q", c.want, mergeNotes(r.notes))
 		}
 	}
 }
@@ -217,8 +217,8 @@ func TestOnlyTheCreatorOfTooManyGroupsIsAdvisedAQuota(t *testing.T) {
 		nodeChecks{Report: r.Report, nodes: []nodeReport{{ClientState: []fair.TableStats{table}}}}.clientState()
 		r.addPeriods(slices.Repeat([]ext.UsagePeriod{period}, usage.KeptPeriods))
 		r.judge()
-		if !regexp.MustCompile(want).MatchString(strings.Join(r.Notes, "\n")) {
-			t.Errorf("at %d %%: want %s, got %q", percent, want, r.Notes)
+		if !regexp.MustCompile(want).MatchString(strings.Join(mergeNotes(r.notes), "\n")) {
+			t.Errorf("at %d %%: want %s, got %q", percent, want, mergeNotes(r.notes))
 		}
 	}
 }

@@ -19,22 +19,25 @@ import (
 
 // quorum asks the cluster for the state of the metadata quorum. The response contains the time of the
 // active controller's clock.
-func (r *Report) quorum(ctx context.Context, d *conn.Dialer, first *visit, brokers []*visit) {
+func (e *examination) quorum(ctx context.Context) {
+	if e.search.Via == "" {
+		return
+	}
 	// Without a controller the broker does not answer for long, and the other checks could not use the connection.
-	nc, err := d.Dial(ctx, first.address)
-	if !r.answered("controllers", err) {
+	nc, err := e.dialer.Dial(ctx, e.first.address)
+	if !e.answered("controllers", err) {
 		return
 	}
 	defer nc.Close()
-	ctx, cancel := context.WithTimeout(ctx, d.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, e.dialer.Timeout)
 	defer cancel()
-	v := &visit{exchange: conn.NewExchange(nc, clientID), versions: first.versions}
+	v := &visit{exchange: conn.NewExchange(nc, clientID), versions: e.first.versions}
 	began := time.Now()
 	req := describeQuorum()
 	extensions.ClockDifferencesTag.Ask(&req.UnknownTags)
 	resp, err := req.RequestWith(ctx, v)
 	if errors.Is(err, kerr.UnsupportedVersion) {
-		r.skip("controllers and clocks", "the cluster does not use KRaft")
+		e.skip("controllers and clocks", "the cluster does not use KRaft")
 		return
 	}
 	if err == nil {
@@ -42,12 +45,12 @@ func (r *Report) quorum(ctx context.Context, d *conn.Dialer, first *visit, broke
 	}
 	switch {
 	case errors.Is(err, kerr.ClusterAuthorizationFailed):
-		r.answered("controllers", err)
+		e.answered("controllers", err)
 	case err == nil && len(resp.Topics) == 1 && len(resp.Topics[0].Partitions) == 1:
-		r.conflicts("controllers", &resp.UnknownTags)
-		r.controllers(ctx, first, brokers, resp, began)
+		e.conflicts("controllers", &resp.UnknownTags)
+		e.controllers(ctx, e.first, e.answering, resp, began)
 	default:
-		r.noController(err, nil)
+		e.noController(err, nil)
 	}
 }
 
@@ -82,25 +85,25 @@ func (r *Report) controllers(ctx context.Context, first *visit, brokers []*visit
 
 // fenced is a check that reports the fenced brokers. These brokers are registered, but get no
 // partitions.
-func (r *Report) fenced(ctx context.Context, v *visit) {
-	resp, err := admin.DescribeCluster(ctx, v, admin.AllBrokers)
-	if !r.answered("fenced brokers", err) {
+func (e *examination) fenced(ctx context.Context) {
+	resp, err := admin.DescribeCluster(ctx, e.first, admin.AllBrokers)
+	if !e.answered("fenced brokers", err) {
 		return
 	}
 	if resp.Version < 2 {
-		r.skip("fenced brokers", tooOld)
+		e.skip("fenced brokers", tooOld)
 	}
 	for _, b := range resp.Brokers {
 		address := net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
-		r.members = append(r.members, member{b.NodeID, address, *cmp.Or(b.Rack, new("")), b.IsFenced})
+		e.members = append(e.members, member{b.NodeID, address, *cmp.Or(b.Rack, new("")), b.IsFenced})
 		if resp.Version >= 2 {
-			v.registered = append(v.registered, b.NodeID)
+			e.first.registered = append(e.first.registered, b.NodeID)
 		}
 		if b.IsFenced {
-			r.addFenced(b.NodeID)
-			for _, f := range r.Findings {
+			e.addFenced(b.NodeID)
+			for _, f := range e.Findings {
 				if f.State == NoConnection && f.Where == address { // a bootstrap address
-					r.Nodes[f] = []int32{b.NodeID}
+					e.Nodes[f] = []int32{b.NodeID}
 				}
 			}
 		}

@@ -40,18 +40,18 @@ func (r *Report) brokerConfigs(ctx context.Context, v *visit, check string, keys
 }
 
 // offsetsTopic is a check that reports that there are too few brokers to create the topic of the group coordinators.
-func (r *Report) offsetsTopic(ctx context.Context, brokers []*visit) {
-	v, key := brokers[0], prop.OffsetsTopicReplicationFactor.Name()
+func (e *examination) offsetsTopic(ctx context.Context) {
+	v, key := e.running[0], prop.OffsetsTopicReplicationFactor.Name()
 	if slices.ContainsFunc(v.metadata.Topics, func(t kmsg.MetadataResponseTopic) bool { return *t.Topic == ids.OffsetsTopic }) {
 		return
 	}
-	usable := max(len(v.metadata.Brokers), len(r.members)) // fenced brokers get replicas too
-	for _, b := range brokers {
+	usable := max(len(v.metadata.Brokers), len(e.members)) // fenced brokers get replicas too
+	for _, b := range e.running {
 		if b.cordoned {
 			usable--
 		}
 	}
-	needed, _ := strconv.Atoi(r.brokerConfigs(ctx, v, ids.OffsetsTopic, key)[key])
+	needed, _ := strconv.Atoi(e.brokerConfigs(ctx, v, ids.OffsetsTopic, key)[key])
 	if needed <= usable {
 		return
 	}
@@ -61,9 +61,9 @@ func (r *Report) offsetsTopic(ctx context.Context, brokers []*visit) {
 		err = kerr.ErrorForCode(resp.Topics[0].ErrorCode)
 	}
 	if !errors.Is(err, kerr.UnknownTopicOrPartition) {
-		r.answered(ids.OffsetsTopic, err)
+		e.answered(ids.OffsetsTopic, err)
 		return
 	}
-	r.add(NoOffsetsTopic, "groups", fmt.Sprintf("%s cannot be created, so consumers in groups wait without an error: %s is %d, but only %s can take replicas",
+	e.add(NoOffsetsTopic, "groups", fmt.Sprintf("%s cannot be created, so consumers in groups wait without an error: %s is %d, but only %s can take replicas",
 		ids.OffsetsTopic, key, needed, human.Count(usable, "broker", "brokers")), "Start or uncordon more brokers, or lower that key and restart")
 }

@@ -3,6 +3,7 @@
 //
 //	visit      → connects to an address and asks for metadata, as a client does
 //	examine    → visits the bootstrap addresses, then the addresses that the brokers advertise, and runs the checks
+//	checks     → the table of all checks, in their order
 //	nodes      → asks each broker for its report about itself, and for those of the controllers
 //	the others → one file for each group of checks
 //
@@ -12,7 +13,7 @@
 // # Adding a check
 //
 //  1. Add a [State] in this file, and its row in docs/reference/doctor.md.
-//  2. Write the check as a method of [Report], and call it in a step of examine.go. restores.go is a short example.
+//  2. Write the check as a method of examination, and add it to the table in checks.go. restores.go is a short example.
 //     Add a finding on a node with addAt, so that the console marks that node.
 //  3. Add a scenario that produces the state in a cluster to the table in states_test.go.
 //
@@ -86,6 +87,7 @@ const (
 	MetadataStorm         State = "metadata-storm"
 	LoginLoop             State = "login-loop"
 	GroupStalled          State = "group-stalled"
+	GroupLosesRecords     State = "group-loses-records"
 	DeadLettersWait       State = "dead-letters-wait"
 	QueueStandsStill      State = "queue-stands-still"
 	LocksExpire           State = "locks-expire"
@@ -144,14 +146,17 @@ type Report struct {
 	// wait, or requests are refused or held back.
 	HasWarning bool
 	Notes      []string // what is unusual, but no problem
+	Accepted   int      // findings that Accept has turned into notes
 	Forbidden  []string // checks that the client has no permission for
 	Skipped    []string // checks that this cluster does not make possible, each with the reason
 	Failed     []error  // checks that could not be completed
 	// Nodes has the nodes that a finding blames, if it would also appear because they are down.
 	Nodes map[Finding][]int32
 
-	subjects         map[Finding]int32   // the node that a finding is about, if an outage of its rack would explain it
-	senders          map[Finding][]int32 // the nodes whose connections to that node fail
+	notes            []note               // the source of Notes
+	topics           map[Finding][]string // by which an operator can accept a finding
+	subjects         map[Finding]int32    // the node that a finding is about, if an outage of its rack would explain it
+	senders          map[Finding][]int32  // the nodes whose connections to that node fail
 	members          []member
 	brokenLinks      [][2]int32              // pairs of brokers of which one cannot connect to the other
 	voterStates      []rackloss.Voter        // without their racks

@@ -25,7 +25,8 @@ func askEach[B, T any](r *Report, brokers []B, ask func(*Report, B) T) []T {
 				r.Skipped = append(r.Skipped, line)
 			}
 		}
-		r.Notes = append(r.Notes, part.Notes...)
+		r.notes = append(r.notes, part.notes...)
+		r.HasWarning = r.HasWarning || part.HasWarning
 		r.Forbidden = append(r.Forbidden, part.Forbidden...)
 		r.Failed = append(r.Failed, part.Failed...)
 	}

@@ -26,12 +26,11 @@ func Examine(ctx context.Context, d *conn.Dialer, bootstrap []string, progress f
 	return examineAt(ctx, d, bootstrap, progress, time.Now())
 }
 
-// examination holds what the steps pass to later ones.
+// examination holds what the checks pass to later ones.
 type examination struct {
 	nodeChecks
 	dialer    *conn.Dialer
 	bootstrap []string
-	now       time.Time
 
 	first     *visit // describes the cluster; nil if no bootstrap address answers
 	answering []*visit
@@ -44,34 +43,23 @@ type examination struct {
 	racks     map[int32]string // of brokers and controllers
 	clients   []sample         // the usage of all applications
 	byTopic   *clientChecks    // nil until usageByTopic has asked
-}
-
-// steps are in the order in which their findings explain each other.
-var steps = []struct {
-	name        string
-	run         func(*examination, context.Context)
-	needsBroker bool // that answers at its advertised address
-}{
-	{"the given addresses", (*examination).visitBootstrap, false},
-	{"the brokers", (*examination).visitBrokers, false},
-	{"groups", (*examination).checkGroups, false},
-	{"nodes and partitions", (*examination).checkNodes, false},
-	{"racks", (*examination).rackOutages, true},
-	{racksCheck, (*examination).rackLosses, true},
-	{"topics and clients", (*examination).checkTopics, true},
-	{"moves", (*examination).checkMoves, true},
-	{"schemas, mirrors and transactions", (*examination).checkServices, true},
-	{progressCheck, (*examination).groupProgress, true},
+	lagging   []laggingGroup
 }
 
 // examineAt computes the ages of certificates and transactions from the given time.
 func examineAt(ctx context.Context, d *conn.Dialer, bootstrap []string, progress func(steps int), now time.Time) *Report {
 	r := &Report{certificateEnds: map[certificateEnd]bool{}, senders: map[Finding][]int32{}, activeController: -1}
-	e := &examination{nodeChecks: nodeChecks{Report: r}, dialer: d, bootstrap: bootstrap, now: now}
+	e := &examination{nodeChecks: nodeChecks{Report: r, now: now}, dialer: d, bootstrap: bootstrap}
 	defer e.close()
-	for _, step := range steps {
-		if step.needsBroker && len(e.answering) == 0 {
-			r.skip("disks, settings, groups and transactions", "no broker answers at its advertised address")
+	r = e.runChecks(ctx, progress)
+	r.Notes = mergeNotes(r.notes)
+	return r
+}
+
+func (e *examination) runChecks(ctx context.Context, progress func(steps int)) *Report {
+	r := e.Report
+	for _, step := range checks {
+		if step.needs > e.reach() {
 			break
 		}
 		before := *r
@@ -85,10 +73,10 @@ func examineAt(ctx context.Context, d *conn.Dialer, bootstrap []string, progress
 			before.Failed = append(before.Failed, err)
 			return &before
 		}
-		progress(len(steps))
-		if e.first == nil {
-			break
-		}
+		progress(len(checks))
+	}
+	if e.reach() == metadata {
+		r.skip("disks, settings, groups and transactions", "no broker answers at its advertised address")
 	}
 	return r
 }
@@ -114,7 +102,7 @@ func (e *examination) visitBootstrap(ctx context.Context) {
 		}
 		return a
 	})
-	controllers := controllerChecks{nodeChecks: nodeChecks{Report: e.Report}}
+	controllers := controllerChecks{nodeChecks: nodeChecks{Report: e.Report, now: e.now}}
 	var connected []*visit
 	for i, a := range attempts {
 		if errors.Is(a.err, kerr.UnsupportedVersion) { // a controller does not serve Metadata
@@ -136,7 +124,7 @@ func (e *examination) visitBootstrap(ctx context.Context) {
 		v.nc.Close()
 	}
 	if e.first == nil {
-		controllers.report(e.now)
+		controllers.report()
 	}
 }
 
@@ -173,78 +161,35 @@ func (e *examination) visitBrokers(ctx context.Context) {
 	if len(e.answering) == 0 {
 		e.addConflicts(location{name: e.first.address}, e.first.conflicts)
 	}
-	if problems, err := e.first.tooNewLevels(ctx); e.answered("feature levels", err) {
-		for _, problem := range problems {
-			e.add(FeatureTooNew, "cluster", problem, tooNewCure)
-		}
-	}
-	e.fenced(ctx, e.first)
-	e.explainRemovedBrokers()
-	e.avoidSlowBrokers(ctx)
 }
 
-func (e *examination) checkGroups(ctx context.Context) {
+func (e *examination) findMirroredTopics(ctx context.Context) {
 	e.mirrored = e.mirroredTopics(ctx, e.first)
-	e.queues(ctx, e.answering, e.mirrored, e.now)
-	e.streamsGroups(ctx, e.answering)
 }
 
-func (e *examination) checkNodes(ctx context.Context) {
-	if e.search.Via != "" {
-		e.quorum(ctx, e.dialer, e.first, e.answering)
-	}
+func (e *examination) collectReports(ctx context.Context) {
 	e.nodes = e.askNodes(ctx, e.answering)
 	e.racks = racksOf(e.members, e.nodes)
-	if e.search.Via == "" {
-		e.withoutQuorum(ctx, e.first, e.running)
-	}
-	e.impaired(ctx, e.answering, e.avoided)
-	e.moving = e.partitionsAndMoves(ctx, e.first)
-	e.nodeChecks.run(e.now)
-	e.otherListeners()
 }
 
-func (e *examination) checkTopics(ctx context.Context) {
-	e.fewReplicas(ctx, e.running, e.moving)
-	e.offsetsTopic(ctx, e.running)
-	ofClients := clientChecks{Report: e.Report}
-	ofClients.ask(ctx, e.answering)
-	e.clients = slices.Clone(ofClients.samples)
-	ofClients.judge()
-	e.refusals(ctx)
-	e.remoteStorage(ctx, e.answering)
-	e.restores(ctx, e.answering[0])
-}
+func (e *examination) impairedBrokers(ctx context.Context) { e.impaired(ctx, e.answering, e.avoided) }
 
-func (e *examination) checkMoves(ctx context.Context) {
-	e.slowMoves(ctx, e.answering, e.moving)
-	e.throttles(ctx, e.answering, e.moving)
-}
-
-func (e *examination) checkServices(ctx context.Context) {
-	d := avoiding(e.dialer, e.search.Silent)
-	e.registry(ctx, e.answering, e.has(NoController) || controllersRefuse(e.nodes))
-	e.mirrors(ctx, d, e.answering, e.mirrored)
-	e.transactions(ctx, d, e.answering[0], e.now)
-}
-
-// partitionsAndMoves checks the partitions, and returns their moves. It lists the moves before and after the
+// partitionsAndMoves checks the partitions, and stores their moves. It lists the moves before and after the
 // partitions, because a move that begins or ends in between would look like a replica that is not in sync.
-func (r *Report) partitionsAndMoves(ctx context.Context, v *visit) moves {
-	if r.has(NoController) {
-		r.skip("moves, voters and clocks", "no controller answers")
-		r.partitions(ctx, v, nil) // only the active controller lists moves
-		return nil
+func (e *examination) partitionsAndMoves(ctx context.Context) {
+	if e.has(NoController) {
+		e.skip("moves, voters and clocks", "no controller answers")
+		e.partitions(ctx, e.first, nil) // only the active controller lists moves
+		return
 	}
-	moving := r.moves(ctx, v)
-	if m, err := admin.Metadata(ctx, v, nil); r.answered("partitions", err) {
-		v.metadata = m
+	e.moving = e.moves(ctx, e.first)
+	if m, err := admin.Metadata(ctx, e.first, nil); e.answered("partitions", err) {
+		e.first.metadata = m
 	}
-	if moving != nil {
-		maps.Copy(moving, r.moves(ctx, v))
+	if e.moving != nil {
+		maps.Copy(e.moving, e.moves(ctx, e.first))
 	}
-	r.partitions(ctx, v, moving)
-	return moving
+	e.partitions(ctx, e.first, e.moving)
 }
 
 // visitBroker checks a broker at its advertised address, and returns nil unless it answers there. It waits only briefly

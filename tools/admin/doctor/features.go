@@ -26,3 +26,11 @@ func (v *visit) tooNewLevels(ctx context.Context) (problems []string, _ error) {
 	}
 	return problems, kerr.ErrorForCode(resp.ErrorCode)
 }
+
+func (e *examination) featureLevels(ctx context.Context) {
+	if problems, err := e.first.tooNewLevels(ctx); e.answered("feature levels", err) {
+		for _, problem := range problems {
+			e.add(FeatureTooNew, "cluster", problem, tooNewCure)
+		}
+	}
+}

@@ -37,7 +37,8 @@ type (
 // the clients.
 func (e *examination) groupProgress(ctx context.Context) {
 	var still, behind []laggingGroup
-	for _, g := range e.laggingGroups(ctx) {
+	e.lagging = e.laggingGroups(ctx)
+	for _, g := range e.lagging {
 		if part := selectPartitions(g, group.StandsStill); len(part.Partitions) > 0 {
 			still = append(still, part)
 		} else if part := selectPartitions(g, isBehind); len(part.Partitions) > 0 {

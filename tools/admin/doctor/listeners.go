@@ -1,13 +1,14 @@
 package doctor
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"slices"
 )
 
 // otherListeners is a check of the certificates of the listeners that doctor does not use, and often cannot reach.
-func (e *examination) otherListeners() {
+func (e *examination) otherListeners(context.Context) {
 	if e.has(AdvertisedAddress, NodeRefused) { // listeners usually share a certificate, so this would repeat the finding
 		return
 	}
@@ -27,7 +28,7 @@ func (e *examination) otherListeners() {
 }
 
 // explainRemovedBrokers changes the advice for a given address that no registered broker advertises.
-func (e *examination) explainRemovedBrokers() {
+func (e *examination) explainRemovedBrokers(context.Context) {
 	isAdvertised := func(address string) bool {
 		return slices.ContainsFunc(e.members, func(m member) bool { return m.address == address })
 	}

@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
-	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/tools/human"
 	"github.com/gregorbroker/gregor/tools/transfer/mirror"
@@ -42,20 +41,20 @@ type mirrorProblem struct {
 
 // mirrors is a check of the copies that gregor mirror keeps. It reports a problem once, because a mirror may have
 // thousands of topics.
-func (r *Report) mirrors(ctx context.Context, d *conn.Dialer, brokers []*visit, closed map[string]bool) {
+func (e *examination) mirrors(ctx context.Context) {
 	hasReports := func(_ *Report, v *visit) bool { return coordinatesReports(ctx, v) }
-	if len(closed) == 0 && !slices.Contains(askEach(r, brokers, hasReports), true) {
+	if len(e.mirrored) == 0 && !slices.Contains(askEach(e.Report, e.answering, hasReports), true) {
 		return
 	}
-	cl, err := r.client(d, brokers[0])
-	if !r.answered(mirrorsCheck, err) {
+	cl, err := e.client(avoiding(e.dialer, e.search.Silent), e.answering[0])
+	if !e.answered(mirrorsCheck, err) {
 		return
 	}
 	defer cl.Close()
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	list, err := mirror.Status(ctx, cl)
-	if !r.answered(mirrorsCheck, err) {
+	if !e.answered(mirrorsCheck, err) {
 		return
 	}
 	var order []mirrorProblem
@@ -71,7 +70,7 @@ func (r *Report) mirrors(ctx context.Context, d *conn.Dialer, brokers []*visit, 
 		having[p] = append(having[p], t)
 	}
 	for _, p := range order {
-		r.addMirrorProblem(p, having[p])
+		e.addMirrorProblem(p, having[p])
 	}
 }
 

@@ -35,13 +35,13 @@ func (r *Report) moves(ctx context.Context, v *visit) moves {
 }
 
 // slowMoves is a check that reports moves whose partitions grow faster than they are copied.
-func (r *Report) slowMoves(ctx context.Context, brokers []*visit, moving moves) {
+func (e *examination) slowMoves(ctx context.Context) {
 	state := mover.State{Partitions: map[mover.Key]mover.Partition{}, Moving: map[mover.Key]mover.Reassignment{}}
 	asked := map[int32][]ids.TopicPartition{} // by broker
-	for _, t := range brokers[0].metadata.Topics {
+	for _, t := range e.answering[0].metadata.Topics {
 		for _, p := range t.Partitions {
 			k := mover.Key{Topic: *t.Topic, Partition: p.Partition}
-			if added := moving[ids.TopicPartition(k)]; len(added) > 0 {
+			if added := e.moving[ids.TopicPartition(k)]; len(added) > 0 {
 				state.Partitions[k], state.Moving[k] = mover.Partition{Leader: p.Leader, InSync: p.ISR}, mover.Reassignment{Adding: added}
 				for _, id := range slices.Concat(without(p.Replicas, added), added) {
 					asked[id] = append(asked[id], ids.TopicPartition(k))
@@ -54,7 +54,7 @@ func (r *Report) slowMoves(ctx context.Context, brokers []*visit, moving moves) 
 	}
 	look := func() map[mover.Key]mover.Progress {
 		disks := map[int32]balance.LogDirs{}
-		answers := askEach(r, brokers, func(_ *Report, v *visit) *kmsg.DescribeLogDirsResponse {
+		answers := askEach(e.Report, e.answering, func(_ *Report, v *visit) *kmsg.DescribeLogDirsResponse {
 			if asked[v.broker] == nil {
 				return nil
 			}
@@ -66,7 +66,7 @@ func (r *Report) slowMoves(ctx context.Context, brokers []*visit, moving moves) 
 				continue
 			}
 			if dirs, err := balance.ReadLogDirs(resp); err == nil {
-				disks[brokers[i].broker] = dirs
+				disks[e.answering[i].broker] = dirs
 			}
 		}
 		return state.Progress(disks)
@@ -75,7 +75,7 @@ func (r *Report) slowMoves(ctx context.Context, brokers []*visit, moving moves) 
 	for k := range mover.FallingBehind(ctx, look(), look) {
 		slow.add(k.Topic, state.Moving[k].Adding)
 	}
-	slow.report(r, MoveStuck, "the move of %s falls behind its producers", "Raise its throttle as 'gregor cluster moves' says, or check the disks and the network of these brokers")
+	slow.report(e.Report, MoveStuck, "the move of %s falls behind its producers", "Raise its throttle as 'gregor cluster moves' says, or check the disks and the network of these brokers")
 }
 
 // throttleKeys are the keys of a broker's rate and of the replicas of a topic to which it applies (KIP-73).
@@ -88,19 +88,19 @@ var throttleKeys = map[string]string{
 const throttlePause = 2 * time.Second
 
 // throttles is a check that reports replicas that are throttled although no partition is moving.
-func (r *Report) throttles(ctx context.Context, brokers []*visit, moving moves) {
-	if moving == nil || len(moving) > 0 || len(r.throttled(ctx, brokers).topics) == 0 {
+func (e *examination) throttles(ctx context.Context) {
+	if e.moving == nil || len(e.moving) > 0 || len(e.throttled(ctx, e.answering).topics) == 0 {
 		return
 	}
 	select {
 	case <-ctx.Done():
 	case <-time.After(throttlePause):
 	}
-	if moving = r.moves(ctx, brokers[0]); moving == nil || len(moving) > 0 {
+	if e.moving = e.moves(ctx, e.answering[0]); e.moving == nil || len(e.moving) > 0 {
 		return
 	}
-	if a := r.throttled(ctx, brokers); len(a.topics) > 0 {
-		r.add(ThrottleForgotten, "replication", fmt.Sprintf("no partition is moving, but %s (%s) would catch up only at the throttled rate of %s (%s)",
+	if a := e.throttled(ctx, e.answering); len(a.topics) > 0 {
+		e.add(ThrottleForgotten, "replication", fmt.Sprintf("no partition is moving, but %s (%s) would catch up only at the throttled rate of %s (%s)",
 			human.Count(len(a.topics), "topic", "topics"), firstOf(slices.Sorted(maps.Keys(a.topics))),
 			human.Count(len(a.brokers), "broker", "brokers"), human.Join(slices.Sorted(maps.Keys(a.brokers)), ", ")),
 			"Run 'gregor cluster moves --clear-throttles'; if another tool has set them, remove leader.replication.throttled.replicas and follower.replication.throttled.replicas with 'gregor config unset topic'")

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -72,7 +71,7 @@ func (r *controllerChecks) unreported() (out []ids.NodeID) {
 }
 
 // report adds the state of the quorum, and the findings in the controllers' reports.
-func (r *controllerChecks) report(now time.Time) {
+func (r *controllerChecks) report() {
 	active := slices.IndexFunc(r.nodes, func(n nodeReport) bool { return n.Members != nil })
 	knowsLeader := slices.ContainsFunc(r.nodes, func(n nodeReport) bool { return n.KnowsLeader })
 	mayMissLeader := controllersRefuse(r.nodes) || len(r.unreported()) > 0
@@ -98,14 +97,13 @@ func (r *controllerChecks) report(now time.Time) {
 	for i, n := range r.nodes { // a removed controller stays registered
 		r.nodes[i].Links = slices.DeleteFunc(n.Links, func(l extensions.Link) bool { return !l.Refused && !slices.Contains(voters, l.To) })
 	}
-	r.reportedCertificates(now)
+	r.reportedCertificates()
 	r.links()
-	if controllersRefuse(r.nodes) {
-		r.blameRefusals()
-	}
+	r.blameRefusals()
 	r.duplicates()
 	r.metadataDisks()
 	r.stalledWork(true)
+	r.refusedClients()
 }
 
 func (r *controllerChecks) answering() string {

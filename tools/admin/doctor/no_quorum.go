@@ -81,7 +81,10 @@ func (r nodeChecks) nameDownControllers() {
 
 // blameRefusals replaces the cure of a missing quorum. Controllers that refuse a connection are running and have their
 // disks, so a recovery would only lose metadata.
-func (r *Report) blameRefusals() {
+func (r nodeChecks) blameRefusals() {
+	if !controllersRefuse(r.nodes) {
+		return
+	}
 	for i, f := range r.Findings {
 		if f.State == NoController {
 			r.Findings[i].Cure = "Controllers are running, but the nodes do not accept each other: fix the findings about certificates and refused nodes"
@@ -91,18 +94,21 @@ func (r *Report) blameRefusals() {
 
 // withoutQuorum reports the missing quorum, and the partitions that stand still because nobody can change their leader or
 // their ISR. The metadata still shows these partitions as healthy.
-func (r *Report) withoutQuorum(ctx context.Context, first *visit, answering []*visit) {
-	if len(answering) == 0 {
-		r.noController(nil, nil)
+func (e *examination) withoutQuorum(ctx context.Context) {
+	if e.search.Via != "" {
 		return
 	}
-	r.noController(nil, r.configuredControllers(ctx, answering[0]))
+	if len(e.running) == 0 {
+		e.noController(nil, nil)
+		return
+	}
+	e.noController(nil, e.configuredControllers(ctx, e.running[0]))
 	var running []int32
-	for _, v := range answering {
+	for _, v := range e.running {
 		running = append(running, v.broker)
 	}
 	var leaderless, blocked affected
-	for _, t := range first.metadata.Topics {
+	for _, t := range e.first.metadata.Topics {
 		for _, p := range t.Partitions {
 			switch silent := without(p.ISR, running); {
 			case p.Leader < 0:
@@ -113,9 +119,9 @@ func (r *Report) withoutQuorum(ctx context.Context, first *visit, answering []*v
 			}
 		}
 	}
-	leaderless.report(r, NoLeader, "the leader of %s does not answer and cannot be replaced, so clients can neither write nor read there",
+	leaderless.report(e.Report, NoLeader, "the leader of %s does not answer and cannot be replaced, so clients can neither write nor read there",
 		"Restore the quorum, or start these brokers")
-	blocked.report(r, UnderMinISR, "no record is committed in %s, because a replica that does not answer cannot leave the ISR; only earlier records can be read",
+	blocked.report(e.Report, UnderMinISR, "no record is committed in %s, because a replica that does not answer cannot leave the ISR; only earlier records can be read",
 		"Restore the quorum, or start these brokers")
 }
 

@@ -9,12 +9,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/gregorbroker/gregor/internal/parallel"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/gregorbroker/gregor/tools/human"
-	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 const nodesCheck = "settings and background work of the nodes"
@@ -184,29 +184,7 @@ func hasNode(nodes []nodeReport, id ids.NodeID) bool {
 type nodeChecks struct {
 	*Report
 	nodes []nodeReport
-}
-
-// run runs the checks that send no request. It must follow the checks of the quorum, the brokers and the
-// partitions, whose findings explain some failures.
-func (r nodeChecks) run(now time.Time) {
-	r.reportedCertificates(now)
-	r.links()
-	r.explainSilentVoters()
-	r.explainAutoJoin()
-	r.nameDownControllers()
-	if controllersRefuse(r.nodes) {
-		r.blameRefusals()
-	}
-	r.bootstrapServers()
-	r.strayControllers()
-	r.compareSettings()
-	r.overrides()
-	r.duplicates()
-	r.metadataDisks()
-	r.clientState()
-	r.unreadReplies()
-	r.stalledWork(r.has(NoController, NoLeader, UnderMinISR))
-	r.fallbacks()
+	now   time.Time
 }
 
 // fallbacks is a check. It adds notes, because the node works, and its sandbox may be deliberate.
@@ -218,7 +196,9 @@ func (r nodeChecks) fallbacks() {
 	}
 }
 
-// stalledWork is a check. If a part of the cluster is down, the work that needs the cluster gets only a note.
+func (r nodeChecks) backgroundWork() { r.stalledWork(r.has(NoController, NoLeader, UnderMinISR)) }
+
+// stalledWork adds only a note for work that needs the cluster, if a part of the cluster is down.
 func (r nodeChecks) stalledWork(isDown bool) {
 	for _, n := range r.nodes {
 		for _, w := range n.Stalled {
@@ -237,9 +217,4 @@ func (r nodeChecks) stalledWork(isDown bool) {
 
 func oneLine(text string) string {
 	return strings.TrimSuffix(strings.ReplaceAll(text, "\n", "; "), ".")
-}
-
-// note adds something that may be deliberate, and so does not change the exit code.
-func (r *Report) note(where, text, advice string) {
-	r.Notes = append(r.Notes, human.Text(fmt.Sprintf("%s: %s. %s.", where, text, advice)))
 }

@@ -66,9 +66,9 @@ func TestWhichDifferencesAreFindings(t *testing.T) {
 			nodes = append(nodes, nodeReport{Node: ids.NodeID(i), Broker: i < 2, Controller: i >= 2, Settings: map[string]string{c.key: value}})
 		}
 		var r Report
-		nodeChecks{&r, nodes}.compareSettings()
-		if len(r.Findings) != c.findings || len(r.Notes) != c.notes {
-			t.Errorf("want %+v, got the findings %v and the notes %v", c, r.Findings, r.Notes)
+		nodeChecks{Report: &r, nodes: nodes}.compareSettings()
+		if len(r.Findings) != c.findings || len(r.notes) != c.notes {
+			t.Errorf("want %+v, got the findings %v and the notes %v", c, r.Findings, r.notes)
 		}
 	}
 }

@@ -47,7 +47,6 @@ func (r queueChecks) waitingJobs(ctx context.Context, brokers []*visit, b backlo
 	}
 	if old > 0 {
 		count := human.Count(int(old), "job has", "jobs have")
-		r.note("share group "+r.group, fmt.Sprintf("%s, and %s waited in %s for over %v", cause, count, b.topic, age), fix)
-		r.HasWarning = true
+		r.warn("share group "+r.group, fmt.Sprintf("%s, and %s waited in %s for over %v", cause, count, b.topic, age), fix)
 	}
 }

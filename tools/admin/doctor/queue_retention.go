@@ -15,14 +15,13 @@ import (
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/gregorbroker/gregor/tools/admin"
 	"github.com/gregorbroker/gregor/tools/admin/share"
 	"github.com/gregorbroker/gregor/tools/human"
 )
 
 const retentionCheck = "retention of queues"
 
-// retentionUsed is the part of a topic's retention from which unfinished jobs are reported.
+// retentionUsed is the part of a topic's retention from which unfinished jobs and unread records are reported.
 const retentionUsed = 0.8
 
 // backlog is what a share group has not finished in a topic.
@@ -129,21 +128,14 @@ func (r *Report) backlogBytes(ctx context.Context, v *visit, b backlog) (most fl
 	for p := range starts {
 		led = append(led, ids.TopicPartition{Topic: b.topic, Partition: p})
 	}
-	resp, err := admin.DescribeLogDirs(ctx, v, led)
-	if resp == nil && !r.answered(retentionCheck, err) {
-		return 0
-	}
-	for _, d := range resp.Dirs {
-		for _, t := range d.Topics {
-			for _, p := range t.Partitions {
-				if n := ends[p.Partition] - starts[p.Partition]; n > 0 {
-					kept := b.lags[p.Partition]
-					if o, ok := b.outlooks[p.Partition]; ok { // finished jobs after an unfinished one use the retention too
-						kept = ends[p.Partition] - int64(o.First)
-					}
-					most = max(most, float64(p.Size)*float64(kept)/float64(n))
-				}
+	for tp, size := range r.logSizes(ctx, v, retentionCheck, led) {
+		p := tp.Partition
+		if n := ends[p] - starts[p]; n > 0 {
+			kept := b.lags[p]
+			if o, ok := b.outlooks[p]; ok { // finished jobs after an unfinished one use the retention too
+				kept = ends[p] - int64(o.First)
 			}
+			most = max(most, float64(size)*float64(kept)/float64(n))
 		}
 	}
 	return most
@@ -151,17 +143,13 @@ func (r *Report) backlogBytes(ctx context.Context, v *visit, b backlog) (most fl
 
 // offsetsAt returns the result of ListOffsets for those keys of `partitions` that a broker leads.
 func (r *Report) offsetsAt(ctx context.Context, v *visit, topic string, partitions map[int32]int64, timestamp int64) map[int32]int64 {
-	req, out := kmsg.NewPtrListOffsetsRequest(), map[int32]int64{}
-	req.ReplicaID, req.Topics = -1, []kmsg.ListOffsetsRequestTopic{{Topic: topic}}
+	timestamps := byPartition{}
 	for p := range partitions {
-		req.Topics[0].Partitions = append(req.Topics[0].Partitions, kmsg.ListOffsetsRequestTopicPartition{Partition: p, CurrentLeaderEpoch: -1, Timestamp: timestamp})
+		timestamps[ids.TopicPartition{Topic: topic, Partition: p}] = timestamp
 	}
-	if resp, err := req.RequestWith(ctx, v); r.answered(retentionCheck, err) && len(resp.Topics) == 1 {
-		for _, p := range resp.Topics[0].Partitions {
-			if p.ErrorCode == 0 {
-				out[p.Partition] = p.Offset
-			}
-		}
+	out := map[int32]int64{}
+	for tp, offset := range r.listOffsets(ctx, v, retentionCheck, timestamps) {
+		out[tp.Partition] = offset
 	}
 	return out
 }

@@ -27,7 +27,7 @@ const discardedReported = time.Hour
 
 // queues has the checks of share groups. A broker knows the groups that it coordinates, and the records of the partitions that
 // it leads, so each broker is asked twice. Nothing is reported about groups and topics that the client may not describe.
-func (r *Report) queues(ctx context.Context, brokers []*visit, mirrored map[string]bool, now time.Time) {
+func (e *examination) queues(ctx context.Context) {
 	var groups []string
 	var backlogs []backlog
 	type coordinated struct {
@@ -35,7 +35,7 @@ func (r *Report) queues(ctx context.Context, brokers []*visit, mirrored map[stri
 		states   map[string]string
 		backlogs []backlog
 	}
-	byCoordinator := askEach(r, brokers, func(r *Report, v *visit) (own coordinated) {
+	byCoordinator := askEach(e.Report, e.answering, func(r *Report, v *visit) (own coordinated) {
 		states, err := group.OfType(ctx, v, "share")
 		r.answered("dead letters", err)
 		own.groups, own.states = slices.Sorted(maps.Keys(states)), states
@@ -53,7 +53,7 @@ func (r *Report) queues(ctx context.Context, brokers []*visit, mirrored map[stri
 	if len(groups) == 0 {
 		return
 	}
-	byLeader := askEach(r, brokers, func(r *Report, v *visit) []extensions.ShareStats {
+	byLeader := askEach(e.Report, e.answering, func(r *Report, v *visit) []extensions.ShareStats {
 		stats, err := share.AskStats(ctx, v, groups)
 		r.answered("dead letters", err)
 		return stats
@@ -63,18 +63,18 @@ func (r *Report) queues(ctx context.Context, brokers []*visit, mirrored map[stri
 		byGroup[s.Group] = append(byGroup[s.Group], s)
 	}
 	for _, group := range slices.Sorted(maps.Keys(byGroup)) {
-		checks := queueChecks{r, group, byGroup[group]}
+		checks := queueChecks{e.Report, group, byGroup[group]}
 		checks.deadLetters()
 		checks.standstill()
-		checks.discardedJobs(now)
+		checks.discardedJobs(e.now)
 		checks.hungWorkers()
 	}
-	r.queuesBeyondTheLog(ctx, brokers, backlogs, byGroup)
-	backlogs = slices.DeleteFunc(backlogs, func(b backlog) bool { return mirrored[b.topic] }) // their members work at the source
+	e.queuesBeyondTheLog(ctx, e.answering, backlogs, byGroup)
+	backlogs = slices.DeleteFunc(backlogs, func(b backlog) bool { return e.mirrored[b.topic] }) // their members work at the source
 	for _, b := range backlogs {
-		queueChecks{r, b.group, byGroup[b.group]}.waitingJobs(ctx, brokers, b, states[b.group] != "Empty", now)
+		queueChecks{e.Report, b.group, byGroup[b.group]}.waitingJobs(ctx, e.answering, b, states[b.group] != "Empty", e.now)
 	}
-	r.expiringJobs(ctx, brokers, backlogs, byGroup, now)
+	e.expiringJobs(ctx, e.answering, backlogs, byGroup, e.now)
 }
 
 // queueChecks judge what the leaders report about the partitions of one share group.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -61,9 +62,12 @@ func (e *examination) rackLosses(ctx context.Context) {
 			}
 		}
 	}
+	early := e.noteEarlyTopics(c)
+	hasPartitions := len(c.Partitions) > 0
+	c.Partitions = slices.DeleteFunc(c.Partitions, func(p rackloss.Partition) bool { return slices.Contains(early, p.Topic) })
 	verdict := rackloss.Judge(c)
 	risks := rackloss.Risks(verdict.Losses...)
-	if len(c.Partitions) == 0 || slices.ContainsFunc(risks, func(r rackloss.Risk) bool { return r.Cause == rackloss.FewRacks }) {
+	if !hasPartitions || slices.ContainsFunc(risks, func(r rackloss.Risk) bool { return r.Cause == rackloss.FewRacks }) {
 		e.noteFewRacks(layout)
 	}
 	for _, risk := range risks {
@@ -71,14 +75,40 @@ func (e *examination) rackLosses(ctx context.Context) {
 		case risk.Cause == rackloss.Single: // the summary mentions them
 		case risk.Cause == rackloss.Misplaced:
 			e.add(RackAtRisk, risk.Where(), risk.Problem, risk.Fix)
+			e.setTopics(risk.Topics)
 		default:
 			e.note(risk.Where(), risk.Problem, risk.Fix)
 		}
 	}
 	if isComplete && !e.has(NoLeader, UnderMinISR, AdvertisedAddress, BrokerImpaired, DiskFull, NodeUnreachable, NodeRefused) {
 		e.Survival = human.Text(verdict.Summary())
-		e.HasWarning = slices.ContainsFunc(risks, func(r rackloss.Risk) bool { return r.Cause != rackloss.Single })
+		if e.Survival != "" && len(early) > 0 {
+			e.Survival += human.Text(" This leaves out " + strings.Join(early, " and ") + ": see the notes.")
+		}
+		e.HasWarning = e.HasWarning || slices.ContainsFunc(risks, func(r rackloss.Risk) bool { return r.Cause != rackloss.Single })
 	}
+}
+
+// noteEarlyTopics notes and returns the misplaced topics among those that the first brokers of a cluster create, before
+// the other racks have registered. The operator has made no mistake, and the nodes retry their writes to these topics.
+func (e *examination) noteEarlyTopics(c rackloss.Cluster) (misplaced []string) {
+	isEarly := map[string]bool{ids.RemoteMetadataTopic: true}
+	for _, n := range e.nodes {
+		isEarly[n.Settings[prop.GregorAuditLogTopic.Name()]] = true
+	}
+	early := rackloss.Cluster{Brokers: c.Brokers}
+	for _, p := range c.Partitions {
+		if isEarly[p.Topic] {
+			early.Partitions = append(early.Partitions, p)
+		}
+	}
+	for _, risk := range rackloss.Risks(rackloss.Judge(early).Losses...) {
+		if risk.Cause == rackloss.Misplaced {
+			e.note(risk.Where(), risk.Problem+"; only the nodes write there, and they would catch up later", risk.Fix)
+			return risk.Topics
+		}
+	}
+	return nil
 }
 
 // noteBootstrapRack notes a list of addresses that are all in one rack. A single address was probably typed just for doctor.

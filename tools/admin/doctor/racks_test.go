@@ -13,6 +13,10 @@ func racksFail(p *examined) {
 		Properties: map[string]string{"offsets.topic.replication.factor": "1", "broker.session.timeout.ms": "4000"}})
 	p.create("t", "1", 1, 2)
 	p.has(`rack a: its loss would stop writes to 1 partition \(t\)`, RackAtRisk)
+	accepted := p.examine()
+	if accepted.Accept([]string{"rack-at-risk:t"}); accepted.has(RackAtRisk) {
+		p.Error("the topic is not accepted")
+	}
 	for _, id := range []int{3, 4} {
 		p.must(p.c.Cut(id, p.c.IDs()[4]))
 	}

@@ -27,31 +27,32 @@ const registryCheck = "schema registry"
 
 // registry is a check of the cluster's own schema registry, and of the topics that need one. A registry needs the controllers,
 // so it is not blamed while they fail.
-func (r *Report) registry(ctx context.Context, brokers []*visit, controllersFail bool) {
-	answers := make([]extensions.Services, len(brokers))
-	errs := make([]error, len(brokers))
-	parallel.For(len(brokers), len(brokers), func(i int) { // each broker may wait for the topic
-		answers[i], _, errs[i] = extensions.CheckRegistry.Send(ctx, brokers[i].Request, extensions.None{})
+func (e *examination) registry(ctx context.Context) {
+	controllersFail := e.has(NoController) || controllersRefuse(e.nodes)
+	answers := make([]extensions.Services, len(e.answering))
+	errs := make([]error, len(e.answering))
+	parallel.For(len(e.answering), len(e.answering), func(i int) { // each broker may wait for the topic
+		answers[i], _, errs[i] = extensions.CheckRegistry.Send(ctx, e.answering[i].Request, extensions.None{})
 	})
 	health, served := map[int32]extensions.RegistryHealth{}, false
 	for i, a := range answers {
 		served = served || a.Registry != ""
-		if r.answered(registryCheck, errs[i]) && a.Health != nil {
+		if e.answered(registryCheck, errs[i]) && a.Health != nil {
 			if controllersFail && a.Health.Unreadable+a.Health.Unwritable != "" {
-				r.skip(registryCheck, "it needs the controllers")
+				e.skip(registryCheck, "it needs the controllers")
 				a.Health.Unreadable, a.Health.Unwritable = "", ""
 			}
-			health[brokers[i].broker] = *a.Health
+			health[e.answering[i].broker] = *a.Health
 		}
 	}
-	r.registryHealth(health)
-	switch v := brokers[0]; {
+	e.registryHealth(health)
+	switch v := e.answering[0]; {
 	case served && len(health) == 0:
-		r.Forbidden = append(r.Forbidden, registryCheck)
+		e.Forbidden = append(e.Forbidden, registryCheck)
 	case served:
-		r.schemasTopic(ctx, v)
+		e.schemasTopic(ctx, v)
 	case len(health) == len(v.metadata.Brokers): // no broker is Apache Kafka, or may serve it unseen
-		r.validationWithoutRegistry(ctx, v)
+		e.validationWithoutRegistry(ctx, v)
 	}
 }
 

@@ -30,19 +30,19 @@ const remoteCheck = "remote storage"
 
 // remoteStorage is a check that reports brokers that have tiered replicas and no store, stores that fail or differ, copies
 // that are late, gaps, or segments of lost topics. Of Apache Kafka's brokers it finds only the first.
-func (r nodeChecks) remoteStorage(ctx context.Context, brokers []*visit) {
-	topics, names := brokers[0].metadata.Topics, []string{}
+func (e *examination) remoteStorage(ctx context.Context) {
+	topics, names := e.answering[0].metadata.Topics, []string{}
 	for _, t := range topics {
 		names = append(names, *t.Topic)
 	}
-	unserved := slices.ContainsFunc(r.Findings, func(f Finding) bool { return f.State == NoLeader || f.State == UnderReplicated })
+	unserved := slices.ContainsFunc(e.Findings, func(f Finding) bool { return f.State == NoLeader || f.State == UnderReplicated })
 	hasMetadata := slices.Contains(names, ids.RemoteMetadataTopic)
-	r.controllersWithoutStore(hasMetadata)
+	e.controllersWithoutStore(hasMetadata)
 	if !unserved && !hasMetadata {
 		return // clusters without tiered storage need not describe all their topics
 	}
 	names = slices.DeleteFunc(names, func(name string) bool { return name == ids.RemoteMetadataTopic }) // it cannot be tiered
-	configs := r.configs(ctx, brokers[0], remoteCheck, kmsg.ConfigResourceTypeTopic, names,
+	configs := e.configs(ctx, e.answering[0], remoteCheck, kmsg.ConfigResourceTypeTopic, names,
 		prop.RemoteStorageEnable.Name(), prop.RemoteCopyLagMs.Name(), prop.RemoteCopyLagBytes.Name())
 	byBroker := map[int32][]ids.TopicPartition{}
 	for _, t := range topics {
@@ -56,7 +56,7 @@ func (r nodeChecks) remoteStorage(ctx context.Context, brokers []*visit) {
 		return
 	}
 	byStore, kept := map[string][]string{}, map[string]string{}
-	stores := askEach(r.Report, brokers, func(r *Report, v *visit) (none extensions.StoreStats) {
+	stores := askEach(e.Report, e.answering, func(r *Report, v *visit) (none extensions.StoreStats) {
 		if own := byBroker[v.broker]; own != nil && !r.answered(remoteCheck, r.tieredReplicas(ctx, v, own, configs)) {
 			return none
 		}
@@ -64,7 +64,7 @@ func (r nodeChecks) remoteStorage(ctx context.Context, brokers []*visit) {
 		r.answered(remoteCheck, err)
 		return s
 	})
-	for i, v := range brokers {
+	for i, v := range e.answering {
 		if s := stores[i]; s.Store != "" {
 			byStore[s.Store] = append(byStore[s.Store], fmt.Sprint(v.broker))
 			for _, t := range s.Kept {
@@ -73,10 +73,10 @@ func (r nodeChecks) remoteStorage(ctx context.Context, brokers []*visit) {
 		}
 	}
 	if len(byBroker) > 0 {
-		r.compareStores(byStore)
+		e.compareStores(byStore)
 	}
 	for _, id := range slices.Sorted(maps.Keys(kept)) {
-		r.add(RemoteKept, "topic "+kept[id], fmt.Sprintf("the store keeps segments of its id %s, because the metadata has neither the topic nor its deletion", id),
+		e.add(RemoteKept, "topic "+kept[id], fmt.Sprintf("the store keeps segments of its id %s, because the metadata has neither the topic nor its deletion", id),
 			"Run gregor restore in another cluster, or remove the objects if the topic was deleted")
 	}
 }

@@ -30,14 +30,14 @@ type shortage struct {
 
 // fewReplicas is a check that reports the topics with fewer replicas than the cluster could give them. Such a topic is a
 // finding only if it contradicts the cluster's own settings.
-func (r nodeChecks) fewReplicas(ctx context.Context, brokers []*visit, moving moves) {
-	usable := slices.DeleteFunc(slices.Clone(brokers), func(v *visit) bool { return v.cordoned })
+func (e *examination) fewReplicas(ctx context.Context) {
+	usable := slices.DeleteFunc(slices.Clone(e.running), func(v *visit) bool { return v.cordoned })
 	possible := min(len(usable), advisedReplicas)
 	replicas := map[string]int{}
-	for _, t := range brokers[0].metadata.Topics {
+	for _, t := range e.running[0].metadata.Topics {
 		least := possible
 		for _, p := range t.Partitions {
-			if _, moves := moving[ids.TopicPartition{Topic: *t.Topic, Partition: p.Partition}]; !moves {
+			if _, moves := e.moving[ids.TopicPartition{Topic: *t.Topic, Partition: p.Partition}]; !moves {
 				least = min(least, len(p.Replicas))
 			}
 		}
@@ -46,14 +46,14 @@ func (r nodeChecks) fewReplicas(ctx context.Context, brokers []*visit, moving mo
 		}
 	}
 	key := prop.MinInsyncReplicas.Name()
-	topics, err := config.Ask(ctx, brokers[0], kmsg.ConfigResourceTypeTopic, slices.Sorted(maps.Keys(replicas)), key)
-	if !r.answered(replicasCheck, err) {
+	topics, err := config.Ask(ctx, e.running[0], kmsg.ConfigResourceTypeTopic, slices.Sorted(maps.Keys(replicas)), key)
+	if !e.answered(replicasCheck, err) {
 		return
 	}
-	internal, byDefault := internalFactors(r.nodes), highest(r.nodes, prop.DefaultReplicationFactor)
+	internal, byDefault := internalFactors(e.nodes), highest(e.nodes, prop.DefaultReplicationFactor)
 	var all groups[shortage]
 	for _, t := range topics {
-		if err := kerr.ErrorForCode(t.ErrorCode); errors.Is(err, kerr.UnknownTopicOrPartition) || !r.answered(replicasCheck, err) {
+		if err := kerr.ErrorForCode(t.ErrorCode); errors.Is(err, kerr.UnknownTopicOrPartition) || !e.answered(replicasCheck, err) {
 			continue
 		}
 		s := shortage{has: replicas[t.ResourceName], wanted: possible}
@@ -75,7 +75,7 @@ func (r nodeChecks) fewReplicas(ctx context.Context, brokers []*visit, moving mo
 		all.add(s, t.ResourceName)
 	}
 	for _, s := range all.keys {
-		r.reportShortage(s, all.names[s])
+		e.reportShortage(s, all.names[s])
 	}
 }
 
@@ -98,6 +98,7 @@ func (r *Report) reportShortage(s shortage, topics []string) {
 		r.note(where, problem, cure+" unless this is intended")
 	} else {
 		r.add(FewReplicas, where, problem+s.reason, cure+s.ifWanted)
+		r.setTopics(topics)
 	}
 }
 

@@ -13,7 +13,8 @@ import (
 )
 
 // restores is a check that reports the topics that gregor restore has not finished.
-func (r *Report) restores(ctx context.Context, v *visit) {
+func (e *examination) restores(ctx context.Context) {
+	v := e.answering[0]
 	var names []string
 	for _, t := range v.metadata.Topics {
 		if len(t.Partitions) > 0 && t.Partitions[0].LeaderEpoch >= catalog.RestoreEpochMargin { // other topics need not be described
@@ -21,10 +22,10 @@ func (r *Report) restores(ctx context.Context, v *visit) {
 		}
 	}
 	keys := append(slices.Collect(maps.Keys(admin.Restoring)), prop.MaxMessageBytes.Name())
-	configs := r.configs(ctx, v, "restores", kmsg.ConfigResourceTypeTopic, names, keys...)
+	configs := e.configs(ctx, v, "restores", kmsg.ConfigResourceTypeTopic, names, keys...)
 	for _, name := range names {
 		if admin.IsRestoring(configs[name]) {
-			r.add(RestoreUnfinished, "topic "+name, "it refuses producers, because its restore from a backup is not finished",
+			e.add(RestoreUnfinished, "topic "+name, "it refuses producers, because its restore from a backup is not finished",
 				"Wait for 'gregor restore --from', or run it again if it has ended")
 		}
 	}

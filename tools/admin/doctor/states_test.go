@@ -62,6 +62,7 @@ var scenarios = map[string]struct {
 	"worker":       {workerHangs, []State{WorkerHangs}},
 	"poll":         {pollOutlastsLocks, []State{LocksExpire}},
 	"group":        {groupStalls, []State{GroupStalled, ClocksDiffer}},
+	"retention":    {groupsMissRecords, []State{GroupLosesRecords}},
 	"streams":      {streamsGroups, []State{StreamsNotReady, StreamsNoStandbys}},
 	"store":        {storeFails, []State{StoreFailing, CopyBehind, NoStore}},
 	"two stores":   {storesDiffer, []State{StoresDiffer, RemoteGap}},

@@ -29,10 +29,10 @@ const (
 )
 
 // streamsGroups is a check that reports streams groups that are not ready, and those that need standbys.
-func (r *Report) streamsGroups(ctx context.Context, brokers []*visit) {
+func (e *examination) streamsGroups(ctx context.Context) {
 	var notReady, unprotected []*group.StreamsGroup
 	describe := func(r *Report, v *visit) []*group.StreamsGroup { return r.describeStreams(ctx, v) }
-	for _, own := range askEach(r, brokers, describe) {
+	for _, own := range askEach(e.Report, e.answering, describe) {
 		for _, g := range own {
 			if g.State == group.NotReady {
 				notReady = append(notReady, g)
@@ -43,10 +43,10 @@ func (r *Report) streamsGroups(ctx context.Context, brokers []*visit) {
 	}
 	byName := func(a, b *group.StreamsGroup) int { return cmp.Compare(a.Group, b.Group) }
 	if slices.SortFunc(notReady, byName); len(notReady) > 0 {
-		r.notReady(ctx, brokers[0], notReady)
+		e.notReady(ctx, e.answering[0], notReady)
 	}
 	if slices.SortFunc(unprotected, byName); len(unprotected) > 0 {
-		r.standbys(ctx, brokers, unprotected)
+		e.standbys(ctx, e.answering, unprotected)
 	}
 }
 

@@ -3,12 +3,13 @@ package doctor
 import (
 	"context"
 	"fmt"
-	"github.com/gregorbroker/gregor/protocol/conn"
-	"github.com/gregorbroker/gregor/tools/admin/txn"
-	"github.com/twmb/franz-go/pkg/kmsg"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/tools/admin/txn"
 )
 
 // maxIdle is the longest time for which an open transaction may write nothing. It is the default of the producers'
@@ -16,40 +17,40 @@ import (
 const maxIdle = time.Minute
 
 // transactions is a check that reports the transactions that block read_committed consumers and do not progress.
-func (r *Report) transactions(ctx context.Context, d *conn.Dialer, v *visit, now time.Time) {
-	if v.version(kmsg.DescribeProducers.Int16()) < 0 {
+func (e *examination) transactions(ctx context.Context) {
+	if e.answering[0].version(kmsg.DescribeProducers.Int16()) < 0 {
 		return
 	}
-	cl, err := r.client(d, v)
-	if !r.answered("transactions", err) {
+	cl, err := e.client(avoiding(e.dialer, e.search.Silent), e.answering[0])
+	if !e.answered("transactions", err) {
 		return
 	}
 	defer cl.Close()
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	list, err := txn.List(ctx, cl, txn.Filter{OnlyOpen: true}, now) // a careless application leaves countless finished ones
-	r.answered("transactions", err)
+	list, err := txn.List(ctx, cl, txn.Filter{OnlyOpen: true}, e.now) // a careless application leaves countless finished ones
+	e.answered("transactions", err)
 	for _, t := range list {
-		held := slices.DeleteFunc(t.Partitions, func(p txn.Partition) bool { return p.Held == 0 && !t.MarkersWait(now) })
+		held := slices.DeleteFunc(t.Partitions, func(p txn.Partition) bool { return p.Held == 0 && !t.MarkersWait(e.now) })
 		var names []string
 		for _, p := range held {
 			names = append(names, fmt.Sprintf("%s-%d", p.Topic, p.Partition))
 		}
-		blocks, open := "blocks read_committed consumers in "+firstOf(names), now.Sub(time.UnixMilli(t.StartedMs)).Round(time.Second)
+		blocks, open := "blocks read_committed consumers in "+firstOf(names), e.now.Sub(time.UnixMilli(t.StartedMs)).Round(time.Second)
 		switch where := "transactional id " + t.ID; {
 		case t.State == txn.StateHanging:
-			r.add(TransactionHanging, fmt.Sprintf("producer %d", t.ProducerID), "a transaction that its coordinator will never end "+blocks,
+			e.add(TransactionHanging, fmt.Sprintf("producer %d", t.ProducerID), "a transaction that its coordinator will never end "+blocks,
 				fmt.Sprintf("Abort it with 'gregor txn abort --hanging %d'", t.ProducerID))
-		case t.MarkersWait(now):
-			r.add(TransactionStuck, where, fmt.Sprintf("the markers of its transaction have waited for %v (%s), which %s",
-				now.Sub(time.UnixMilli(t.MarkersSinceMs)).Round(time.Second), t.MarkersCause, blocks),
+		case t.MarkersWait(e.now):
+			e.add(TransactionStuck, where, fmt.Sprintf("the markers of its transaction have waited for %v (%s), which %s",
+				e.now.Sub(time.UnixMilli(t.MarkersSinceMs)).Round(time.Second), t.MarkersCause, blocks),
 				fmt.Sprintf("Give these partitions a leader that broker %d can reach, and enough replicas in sync; it then ends by itself", t.Coordinator))
-		case len(held) == 0 || open <= maxIdle || now.Sub(time.UnixMilli(t.LastWriteMs)) <= maxIdle:
+		case len(held) == 0 || open <= maxIdle || e.now.Sub(time.UnixMilli(t.LastWriteMs)) <= maxIdle:
 		case strings.HasPrefix(t.State, "Prepare"):
-			r.add(TransactionStuck, where, fmt.Sprintf("its transaction is in the state %s after %v, and %s", t.State, open, blocks),
+			e.add(TransactionStuck, where, fmt.Sprintf("its transaction is in the state %s after %v, and %s", t.State, open, blocks),
 				"Give these partitions a leader and enough replicas in sync; it then ends by itself")
 		default:
-			r.add(TransactionStuck, where, fmt.Sprintf("its transaction has been open for %v, writes nothing, and %s", open, blocks),
+			e.add(TransactionStuck, where, fmt.Sprintf("its transaction has been open for %v, writes nothing, and %s", open, blocks),
 				fmt.Sprintf("Restart its producer, abort it with 'gregor txn abort', or wait for its timeout of %v", time.Duration(t.TimeoutMs)*time.Millisecond))
 		}
 	}
