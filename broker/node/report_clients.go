@@ -22,9 +22,9 @@ func (h *reporter) refusedClients() (all []extensions.RefusedClients) {
 
 // oldLogins returns the connected clients that could not log in again after the rotation of their user's password.
 func (h *reporter) oldLogins() (old []extensions.UsageKey) {
-	img := h.n.controller.Image()
 	perUser := map[string]int{}
 	for _, s := range h.n.servers() {
+		img := h.n.controller.Image()
 		for l := range s.PasswordLogins() {
 			if perUser[l.Client.User] < maxOldLogins && isBeingReplaced(img, l.Client.User, l.Password) {
 				perUser[l.Client.User]++

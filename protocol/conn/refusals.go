@@ -40,8 +40,11 @@ func (s *Server) refuse(ln *listener, peer net.Addr, client usage.Key, err error
 	if peer != nil {
 		fields = append(fields, zap.Stringer("peer", peer))
 	}
-	fields = append(fields, ifKnown("user", client.User), ifKnown("clientId", client.ClientID),
-		ifKnown("partition", cause.Partition), zap.String("error", event.Error))
+	for _, f := range [][2]string{{"user", client.User}, {"clientId", client.ClientID}, {"partition", cause.Partition}, {"error", event.Error}} {
+		if f[1] != "" {
+			fields = append(fields, zap.String(f[0], f[1]))
+		}
+	}
 	if unsupported, ok := errors.AsType[*unsupportedError](err); ok {
 		fields = append(fields, unsupported.fields()...)
 	}
@@ -83,13 +86,6 @@ func (ln *listener) levelOf(r *refusal.Reason) zapcore.Level {
 	return zap.InfoLevel
 }
 
-func ifKnown(key, value string) zap.Field {
-	if value == "" {
-		return zap.Skip()
-	}
-	return zap.String(key, value)
-}
-
 // shortened returns the first 500 characters of a text for the log. Clients choose parts of these texts, for
 // example the name of a user that does not exist, and may send half a megabyte before the login.
 func shortened(text string) string { return fmt.Sprintf("%.500s", text) }
@@ -105,10 +101,13 @@ func (c *Call) isRejected() bool {
 	return c.err != nil || usage.FixOf(extensions.Refusal{Key: int16(c.Header.Key), Code: c.errorCode}) != ""
 }
 
-// recordRejection leaves out the nodes' own clients, which ask for their topics before these exist.
+// DoctorClientID is the client id of gregor doctor.
+const DoctorClientID = "gregor-doctor"
+
+// recordRejection leaves out the nodes' own clients and doctor, which look for topics that need not exist.
 func (c *Call) recordRejection() {
 	switch {
-	case usage.IsOfNode(c.Header.ClientID):
+	case usage.IsOfNode(c.Header.ClientID), c.Header.ClientID == DoctorClientID:
 	case c.err != nil:
 		c.Conn.refuse(c.err)
 	default:

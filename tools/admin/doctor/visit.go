@@ -17,7 +17,7 @@ import (
 	"github.com/gregorbroker/gregor/tools/admin/dial"
 )
 
-const clientID = "gregor-doctor"
+const clientID = conn.DoctorClientID
 
 // askTimeout limits the time of a request.
 const askTimeout = 30 * time.Second
