@@ -199,7 +199,7 @@ func (risk offsetRisk) explain() (problem, fix string) {
 	key, limit := prop.RetentionMs.Name(), risk.log.maxMs
 	switch risk.kind {
 	case deletedUnread:
-		return fmt.Sprintf("up to %d records of %v were deleted before it read them: its offset is %d, and the log starts at %d",
+		return fmt.Sprintf("up to %d records of %v were deleted before it committed them: its offset is %d, and the log starts at %d",
 				risk.offsets, risk.TopicPartition, risk.offset, risk.log.start),
 			"Start or speed up its consumers, or raise the topic's retention. Write the lost records again from their source"
 	case beyondEnd:
