@@ -21,6 +21,7 @@ import (
 func DoctorCommand() *cobra.Command {
 	var o Options
 	var timeout time.Duration
+	var accepted []string
 	cmd := &cobra.Command{
 		Use: "doctor", Short: "Check cluster health, and suggest a fix for each problem", Args: command.NoArgs,
 		Long: `doctor connects as a client would, visits every address that the brokers advertise,
@@ -36,7 +37,7 @@ end and forgotten throttles; transactions and dead letters that wait; streams gr
 ready, or have much state and no standbys; remote storage that fails; a schema registry that
 fails or can lose schemas; mirrors that have stopped or are behind; nodes that refuse each other,
 or whose settings differ; background work that has stalled; topics with too few replicas;
-consumer groups that make no progress;
+consumer groups that make no progress, or lose records to retention; clients that the nodes refuse;
 applications that create producers, connect, commit, join or fail to log in all the time.
 The brokers ask the controllers, so doctor needs no connection to a controller.
 If no broker responds, give it a controller's address to see the state of the quorum.
@@ -44,15 +45,16 @@ Notes, and the checks that it could not do, go to the standard error.
 docs/reference/doctor.md lists all states.`,
 		Example: `  gregor doctor -b broker:9092
   gregor doctor -b broker:9093 --command-config client.properties -o json`,
-		RunE: func(cmd *cobra.Command, _ []string) error { return runDoctor(cmd, &o, timeout) },
+		RunE: func(cmd *cobra.Command, _ []string) error { return runDoctor(cmd, &o, timeout, accepted) },
 	}
 	o.Register(cmd)
 	o.RegisterRegistry()
 	cmd.Flags().DurationVar(&timeout, "timeout", 5*time.Minute, "longest `time` for the checks; doctor then prints what it has found, and fails")
+	cmd.Flags().StringArrayVar(&accepted, "accept", nil, "report a known `finding` as a note: STATE, STATE:TOPIC or STATE:WHERE; can be repeated")
 	return cmd
 }
 
-func runDoctor(cmd *cobra.Command, o *Options, timeout time.Duration) error {
+func runDoctor(cmd *cobra.Command, o *Options, timeout time.Duration, accepted []string) error {
 	if _, err := command.WantsJSON(o.Output); err != nil {
 		return err
 	}
@@ -67,6 +69,7 @@ func runDoctor(cmd *cobra.Command, o *Options, timeout time.Duration) error {
 	if cmd.Context().Err() != nil {
 		return context.Cause(cmd.Context()) // the findings would blame the cluster
 	}
+	r.Accept(accepted)
 	for _, note := range r.Notes {
 		fmt.Fprintln(cmd.ErrOrStderr(), "Note:", note)
 	}
@@ -118,6 +121,9 @@ func examineWithin(ctx context.Context, c dial.Connection, timeout time.Duration
 }
 
 func doctorSummary(r *doctor.Report) string {
+	if r.Accepted > 0 {
+		return fmt.Sprintf("No problem found apart from %s.", human.Count(r.Accepted, "accepted finding", "accepted findings"))
+	}
 	brokers, partitions := fmt.Sprintf("all %d brokers of cluster %s answer", r.Brokers, human.Text(r.Cluster)), fmt.Sprintf("all %d partitions are in sync", r.Partitions)
 	if r.Brokers == 1 {
 		brokers = fmt.Sprintf("the broker of cluster %s answers", human.Text(r.Cluster))

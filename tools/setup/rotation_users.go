@@ -66,6 +66,9 @@ func (p *Plan) rotatePasswords(names ...string) error {
 	}
 	return p.ask(func(c *runningCluster) error {
 		users, err := c.users()
+		if err == nil && p.request.ClientsReady && !p.request.Force {
+			err = c.checkOldLogins(names)
+		}
 		for _, name := range names {
 			if err == nil {
 				err = p.rotatePassword(users, name)
