@@ -65,7 +65,8 @@ func drawSlowCase(seed uint64) slowCase {
 		x.partitions = x.partitions[:1] // this limit is per connection, so the capacity would depend on the number of leaders
 	}
 	x.action = drawOne(r, "leave-isr", defaultSlowAction())
-	x.worsens = len(x.partitions) == 1 && x.crashes && x.disk > 0 && x.action != "leave-isr" // the manual names this risk of leave-isr
+	cannotKeepUp := len(x.partitions) == 1 && x.disk > 0
+	x.worsens = cannotKeepUp && x.crashes && x.action != "leave-isr" // the manual names this risk of leave-isr
 	return x
 }
 
