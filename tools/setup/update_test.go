@@ -37,7 +37,7 @@ func TestOnlyNewFilesOfApplicationsGetTimeouts(t *testing.T) {
 	s.edit("clients/earlier/"+JavaFile, javaTimeouts.text(), "")
 	s.run(Request{Combined: hosts("b"), Clients: hosts("earlier new")})
 	s.wantText("clients/new/"+JavaFile, "\nrequest.timeout.ms=", true)
-	s.wantText("clients/new/"+LibrdkafkaFile, "\nsocket.timeout.ms=", true)
+	s.wantText("clients/new/"+LibrdkafkaFile, "\ntopic.metadata.refresh.interval.ms=", true)
 	s.wantText("clients/earlier/"+JavaFile, "timeout", false)
 	s.wantText("admin/"+JavaFile, "timeout", false)
 }
