@@ -10,9 +10,15 @@ import (
 	"github.com/gregorbroker/gregor/internal/fallback"
 )
 
-// Cached asks mincore. A read with RWF_NOWAIT would start the kernel's read-ahead, and cachestat also counts the pages
-// that the disk has not delivered yet.
+// Cached prefers cachestat, which needs no mapping.
 func (f osFile) Cached(off, n int64) int64 {
+	if cached, ok := f.cachedByCount(off, n); ok {
+		return cached
+	}
+	return f.cachedByPage(off, n)
+}
+
+func (f osFile) cachedByPage(off, n int64) int64 {
 	page := int64(os.Getpagesize())
 	var resident [1024]byte
 	for pos := off &^ (page - 1); pos < off+n; {
@@ -28,6 +34,45 @@ func (f osFile) Cached(off, n int64) int64 {
 		}
 	}
 	return n
+}
+
+// cachedByCount has no answer if the cached pages are scattered, before Linux 6.5, or under a filter of system calls.
+func (f osFile) cachedByCount(off, n int64) (cached int64, ok bool) {
+	cached = f.countCached(off, n)
+	if cached <= 0 {
+		return 0, cached == 0 && f.ownsPages()
+	}
+	// The page after the beginning is tested too, because a count sometimes misses pages.
+	isBeginning := cached == n || f.countCached(off, cached) == cached && f.countCached(off+cached, 1) == 0
+	return cached, isBeginning && f.isDelivered(off, cached)
+}
+
+// countCached returns the bytes of a range that its cached pages would cover if they were the first ones, or -1.
+func (f osFile) countCached(off, n int64) int64 {
+	var stat unix.Cachestat_t
+	if n <= 0 || unix.Cachestat(uint(f.Fd()), &unix.CachestatRange{Off: uint64(off), Len: uint64(n)}, &stat, 0) != nil {
+		return -1
+	}
+	page := int64(os.Getpagesize())
+	return min(max(int64(stat.Cache)*page-off%page, 0), n)
+}
+
+// ownsPages is false for file systems that may keep the pages under another file, where cachestat does not look.
+func (f osFile) ownsPages() bool {
+	var fs unix.Statfs_t
+	return unix.Fstatfs(int(f.Fd()), &fs) == nil && (fs.Type == unix.EXT4_SUPER_MAGIC || fs.Type == unix.XFS_SUPER_MAGIC)
+}
+
+// isDelivered reads one byte of each request to the disk, because cachestat also counts pages that are still on their way.
+// The pages must exist, or these reads would start the kernel's read-ahead.
+func (f osFile) isDelivered(off, n int64) bool {
+	oneByte, last := [][]byte{{0}}, off+n-1
+	for pos := off; pos < last+adviceBytes; pos += adviceBytes {
+		if _, err := unix.Preadv2(int(f.Fd()), oneByte, min(pos, last), unix.RWF_NOWAIT); err != nil {
+			return false
+		}
+	}
+	return true
 }
 
 const withoutMincore = "reads of old records delay live traffic, and fill the page cache"

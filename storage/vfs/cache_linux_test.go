@@ -1,6 +1,7 @@
 package vfs
 
 import (
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"testing"
@@ -57,6 +58,28 @@ func TestOldPagesInTheRealPageCache(t *testing.T) {
 		}
 		if cached == 0 || cached > 2*limit {
 			t.Errorf("%s: %d bytes are cached, want about %d", name, cached, limit)
+		}
+	}
+}
+
+func TestCachestatAgreesWithMincore(t *testing.T) {
+	const size = 4 << 20
+	file, err := OS.OpenFile(filepath.Join(t.TempDir(), "log"), os.O_RDWR|os.O_CREATE)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	f, r := file.(osFile), rand.New(rand.NewPCG(1, 2))
+	for range 20 { // the holes between these writes are not cached
+		if _, err := f.WriteAt(make([]byte, r.IntN(size/10)), r.Int64N(size)); err != nil {
+			t.Fatal(err)
+		}
+		for range 200 {
+			off, n := r.Int64N(size), r.Int64N(size>>r.IntN(12))
+			before, got, after := f.cachedByPage(off, n), f.Cached(off, n), f.cachedByPage(off, n)
+			if before == after && got != before {
+				t.Fatalf("%d of %d bytes at %d are cached, and by mincore %d", got, n, off, before)
+			}
 		}
 	}
 }

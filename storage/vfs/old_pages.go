@@ -66,16 +66,16 @@ func (o *OldPages) Load(f File, off, n int64) (usedDisk bool) {
 	}
 	waiting.Add(1)
 	defer waiting.Add(-1)
+	oneByte := make([]byte, 1)
 	for to := from; from < off+n; from = to {
 		o.yieldToAppends()
 		to = min(roundUp(from+max(loadStep/waiting.Load(), readUnit), readUnit), off+n)
 		missing := o.startRead(f, from, to)
-		for missing < to {
-			missing = min(roundUp(missing+1, readUnit), to)
-			if _, err := f.ReadAt(make([]byte, 1), missing-1); err != nil { // waits for the disk's request
+		// The disk usually delivers the end last, so only the first of these reads waits.
+		for end := to; end > missing; end = roundUp(end, readUnit) - readUnit {
+			if _, err := f.ReadAt(oneByte, end-1); err != nil {
 				return true
 			}
-			missing += f.Cached(missing, to-missing)
 		}
 	}
 	return true

@@ -47,8 +47,9 @@ func TestRefusedSystemCallIsLoggedOnceAndNoted(t *testing.T) {
 		return report
 	}
 	rig.Stop(t, srv)
-	if all := readOldRecord() + srv.Output(); strings.Contains(all, "mincore") {
-		t.Errorf("without a filter: %s", all)
+	refuseInChildren(t, unix.SYS_CACHESTAT) // as under an older unit
+	if all := readOldRecord() + srv.Output(); strings.Contains(all, "not permitted") {
+		t.Errorf("with mincore alone: %s", all)
 	}
 	refuseInChildren(t, unix.SYS_MINCORE)
 	if report := readOldRecord(); !strings.Contains(report, "mincore: operation not permitted. Allow mincore") {
