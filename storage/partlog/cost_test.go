@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/gregorbroker/gregor/protocol/batch"
+	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
@@ -57,4 +58,26 @@ func TestBusyLogWritesItsIndexSeldom(t *testing.T) {
 	if got := entriesAfterTick(); got != 2*indexTicks+2 {
 		t.Fatalf("after a tick without use, the file has %d entries", got)
 	}
+}
+
+func TestBatchThatDoesNotFitIsSearchedOnce(t *testing.T) {
+	fsys := vfs.NewFaulty(vfs.NewMem())
+	l := mustOpen(t, testOptions(fsys, testEnv(t), new(DefaultConfig())))
+	size := len(appendSmall(t, l, 1))
+	appendIndexed(t, l)
+	read := func(from ids.Offset, maxBytes int, minOneBatch bool, want int) {
+		t.Helper()
+		s, err := l.Read(from, maxBytes, l.EndOffset(), minOneBatch)
+		if s.Release(); err != nil || s.Len != want {
+			t.Fatalf("got %d bytes and %v, want %d bytes", s.Len, err, want)
+		}
+	}
+	read(0, 1, false, 0)
+	fsys.Set(vfs.Fault{Op: vfs.OpRead, Err: syscall.EIO})
+	read(0, size-1, false, 0)
+	fsys.Set()
+	read(0, size, false, size)
+	read(0, 1, true, size)
+	read(1, size, false, 0)
+	read(0, size, false, size)
 }

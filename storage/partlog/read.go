@@ -62,9 +62,35 @@ type hints struct {
 	ring    [16]hint
 	next    uint8
 	repeats repeatedReads
+	// leftOut is the last batch that was too large for a read. A consumer with a backlog in many partitions asks for that
+	// batch in each fetch, until a response has room.
+	leftOut batchSize
 	// The records from recentFrom on were appended within the last two Ticks. They are assumed to be in the page cache, so
 	// that live readers need no system call to find that out.
 	recentFrom, endAtTick ids.Offset
+}
+
+// batchSize is the size of the batch that contains an offset.
+type batchSize struct {
+	off   ids.Offset
+	seg   *segment.Segment
+	bytes int
+}
+
+// isTooLarge reports whether the first batch of a read is known to exceed its limit. The hints may be nil.
+func (all *hints) isTooLarge(q *Query, s *segment.Segment) bool {
+	if all == nil || q.MinOneBatch {
+		return false
+	}
+	return all.leftOut.off == q.From && all.leftOut.seg == s && all.leftOut.bytes > q.MaxBytes
+}
+
+// ensureHints returns the hints, which an idle log lacks. Callers hold mu.
+func (l *Log) ensureHints() *hints {
+	if l.hints == nil {
+		l.hints = &hints{recentFrom: l.end, endAtTick: l.end}
+	}
+	return l.hints
 }
 
 // tick is called by Log.Tick, with the end offset. The hints may be nil.
@@ -76,10 +102,7 @@ func (all *hints) tick(end ids.Offset) {
 
 // remember adds a hint. Callers hold mu.
 func (l *Log) remember(off ids.Offset, s *segment.Segment, pos int64) {
-	if l.hints == nil {
-		l.hints = &hints{recentFrom: l.end, endAtTick: l.end}
-	}
-	h := l.hints
+	h := l.ensureHints()
 	h.ring[h.next%uint8(len(h.ring))] = hint{off, s, pos}
 	h.next++
 }
@@ -138,6 +161,7 @@ func (q *Query) run() (Slice, error) {
 			continue
 		case r.end == r.pos:
 			r.file.Release()
+			r.rememberLeftOut(from)
 			return Slice{FirstOffset: from}, nil
 		}
 		return r.finish(from), nil
@@ -151,6 +175,15 @@ func (r *reading) search(q *Query) error {
 		return r.verifyRead(q.From, err)
 	}
 	return nil
+}
+
+func (r *reading) rememberLeftOut(from ids.Offset) {
+	l := r.log
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.truncations == r.cuts {
+		l.ensureHints().leftOut = batchSize{from, r.seg, r.first}
+	}
 }
 
 // finish returns the slice that was found, and updates the hints for the next readers.
@@ -227,6 +260,9 @@ func (q *Query) locate(toLoad *segment.Files) (reading, error) {
 	s := l.segs[i]
 	if m := l.defects.holeIn(s); m != nil && from >= m.From {
 		return reading{}, l.errf("read", errHole(m))
+	}
+	if l.hints.isTooLarge(q, s) {
+		return reading{}, nil
 	}
 	if files := s.FilesToLoad(segment.IndexSuffix); toLoad != nil && !files.None() {
 		*toLoad = files
