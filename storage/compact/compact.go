@@ -159,6 +159,7 @@ func Clean(l *partlog.Log, o Options) (Stats, error) {
 	}
 	c.txns = newTransactions(aborted)
 	c.keys = newKeyMap(o.Slots, o.MaxKeys)
+	c.keys.superseded = superseded{first: o.FirstDirty, span: maxSupersededSpan}
 	if err := c.buildMap(segs); err != nil {
 		return c.stats, err
 	}
@@ -275,10 +276,19 @@ func (c *cleaner) mapRecords(v batch.View) error {
 		return err
 	}
 	r := &c.record
-	for c.it.Next(r) {
-		if r.Key != nil && r.Offset >= c.o.FirstDirty && !c.keys.put(r.Key, r.Offset) {
+	entries := make([]slot, 0, 64)
+	for more := true; more; {
+		more = c.it.Next(r)
+		if more && r.Key != nil && r.Offset >= c.o.FirstDirty {
+			entries = append(entries, c.keys.entry(r.Key, r.Offset))
+		}
+		if more && len(entries) < cap(entries) {
+			continue
+		}
+		if !c.keys.putAll(entries) {
 			return errFull
 		}
+		entries = entries[:0]
 	}
 	return c.it.Err()
 }

@@ -22,7 +22,8 @@ func (c *cleaner) filter(h *segment.Header, v batch.View) ([]byte, error) {
 		discard = discard && c.expired(horizon)
 	}
 	must := h.Next() == c.end || h.ProducerID >= 0 && c.last[h.ProducerID].Is(h)
-	if h.Count == 0 || discard {
+	losesAll := h.Last < c.end && c.keys.superseded.hasAll(h.Base, h.Last)
+	if h.Count == 0 || discard || losesAll {
 		if must {
 			return c.empty(h, v), nil
 		}
@@ -84,7 +85,7 @@ func (c *cleaner) keeps(r *batch.Record, horizon int64) bool {
 	if r.Key == nil {
 		return false // records without a key were written before the topic was compacted
 	}
-	if c.keys.get(r.Key) > r.Offset {
+	if c.keys.hasNewer(r.Key, r.Offset) {
 		return false
 	}
 	return r.Value != nil || !c.expired(horizon)

@@ -25,6 +25,10 @@ type keyMap struct {
 	n     int // used slots
 	max   int // limit of keys
 	limit int // limit of slots
+
+	superseded superseded
+	next       ids.Offset // follows the offset of the last put
+	touched    ids.Offset // keeps the compiler from removing the reads of prefetch
 }
 
 type slot struct {
@@ -46,13 +50,19 @@ func newKeyMap(limit, keys int) *keyMap {
 	return m
 }
 
-func (m *keyMap) find(key []byte) (*slot, uint64, uint64) {
-	a, b := maphash.Bytes(m.a, key), maphash.Bytes(m.b, key)
-	return m.place(a, b), a, b
+// entry returns the content of the slot for a record.
+func (m *keyMap) entry(key []byte, off ids.Offset) slot {
+	return slot{maphash.Bytes(m.a, key), maphash.Bytes(m.b, key), off + 1}
+}
+
+// home returns the index at which the search for a hash begins.
+func (m *keyMap) home(a uint64) uint64 {
+	i, _ := bits.Mul64(a, uint64(len(m.slots))) // works for any number of slots
+	return i
 }
 
 func (m *keyMap) place(a, b uint64) *slot {
-	i, _ := bits.Mul64(a, uint64(len(m.slots))) // works for any number of slots
+	i := m.home(a)
 	for {
 		s := &m.slots[i]
 		if s.next == 0 || s.a == a && s.b == b {
@@ -64,28 +74,57 @@ func (m *keyMap) place(a, b uint64) *slot {
 	}
 }
 
-// put stores the newest offset of a key. It returns false if the key is new and the map is full.
-func (m *keyMap) put(key []byte, off ids.Offset) bool {
-	s, a, b := m.find(key)
-	if s.next == 0 {
-		if m.n >= m.max {
+// putAll stores entries in the order of their offsets. It returns false at the first new key that finds the map full.
+func (m *keyMap) putAll(entries []slot) bool {
+	m.prefetch(entries)
+	for _, e := range entries {
+		if !m.put(e) {
 			return false
 		}
-		if m.n >= len(m.slots)-len(m.slots)/4-1 && len(m.slots) < m.limit {
-			m.grow()
-			s = m.place(a, b)
-		}
-		s.a, s.b = a, b
-		m.n++
 	}
-	s.next = off + 1
 	return true
 }
 
-// get returns the newest offset of a key, or -1.
-func (m *keyMap) get(key []byte) ids.Offset {
-	s, _, _ := m.find(key)
-	return s.next - 1
+// prefetch reads the slots without a branch between them, so that the processor waits for many cache misses at once.
+func (m *keyMap) prefetch(entries []slot) {
+	var sum ids.Offset
+	for i := range entries {
+		sum += m.slots[m.home(entries[i].a)].next
+	}
+	m.touched = sum
+}
+
+func (m *keyMap) put(e slot) bool {
+	if e.next <= m.next { // in such a log, an offset may stand for several records
+		m.superseded.span = 0
+	}
+	m.next = e.next
+	s := m.place(e.a, e.b)
+	if s.next != 0 {
+		m.superseded.add(s.next - 1)
+		s.next = e.next
+		return true
+	}
+	if m.n >= m.max {
+		return false
+	}
+	if m.n >= len(m.slots)-len(m.slots)/4-1 && len(m.slots) < m.limit {
+		m.grow()
+		s = m.place(e.a, e.b)
+	}
+	*s = e
+	m.n++
+	return true
+}
+
+// hasNewer reports whether a record's key was put with a higher offset. Within the span of m.superseded, the record itself
+// must have been put; otherwise the result is false.
+func (m *keyMap) hasNewer(key []byte, off ids.Offset) bool {
+	if m.superseded.covers(off) {
+		return m.superseded.has(off)
+	}
+	e := m.entry(key, off)
+	return m.place(e.a, e.b).next > e.next
 }
 
 func (m *keyMap) grow() {

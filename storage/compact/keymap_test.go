@@ -20,13 +20,21 @@ func TestKeyMap(t *testing.T) {
 		r := rand.New(rand.NewPCG(seed, 4))
 		keys := 1 + r.IntN(5000)
 		m, model := newKeyMap(keys+r.IntN(keys), keys), map[string]ids.Offset{}
+		m.superseded = superseded{first: ids.Offset(r.IntN(keys)), span: ids.Offset(r.IntN(3 * keys))}
+		stored := map[ids.Offset][]byte{}
 		for off := range ids.Offset(3 * keys) {
 			key := binary.AppendUvarint(nil, uint64(r.IntN(2*keys)))
 			_, known := model[string(key)]
-			if ok := m.put(key, off); ok != (known || len(model) < keys) {
+			if ok := m.put(m.entry(key, off)); ok != (known || len(model) < keys) {
 				t.Fatalf("seed %d: put with %d of %d keys, known %v: %v", seed, len(model), keys, known, ok)
 			} else if ok {
 				model[string(key)] = off
+				stored[off] = key
+			}
+		}
+		for off, key := range stored {
+			if got := m.hasNewer(key, off); got != (model[string(key)] > off) {
+				t.Fatalf("seed %d: offset %d has a newer record: %v", seed, off, got)
 			}
 		}
 		for i := range 2 * keys {
@@ -35,13 +43,24 @@ func TestKeyMap(t *testing.T) {
 			if !known {
 				want = -1
 			}
-			if got := m.get(key); got != want {
+			e := m.entry(key, 0)
+			if got := m.place(e.a, e.b).next - 1; got != want {
 				t.Fatalf("seed %d: key %d: %d, want %d", seed, i, got, want)
 			}
 		}
 		if len(m.slots) > m.limit {
 			t.Fatalf("%d slots, limit %d", len(m.slots), m.limit)
 		}
+	}
+}
+
+func TestKeyMapKeepsRecordsWithOneOffsetApart(t *testing.T) {
+	m := newKeyMap(0, 0)
+	m.superseded.span = maxSupersededSpan
+	a, b := []byte("a"), []byte("b")
+	m.putAll([]slot{m.entry(a, 0), m.entry(b, 0), m.entry(a, 1)})
+	if !m.hasNewer(a, 0) || m.hasNewer(b, 0) || m.superseded.hasAll(0, 0) {
+		t.Error("only the first record has a newer one")
 	}
 }
 

@@ -66,8 +66,8 @@ var mutants = []mutant.Mutant{
 		New:  "		start := min(logStart, p.core.highWatermark)\n		if MUTANT {\n			start = p.core.highWatermark\n		}\n		if start > log.StartOffset() {\n"}}},
 	{Name: "compaction removes the last record of a key", Edits: []mutant.Edit{{
 		File: "storage/compact/filter.go",
-		Old:  "	if c.keys.get(r.Key) > r.Offset {\n",
-		New:  "	if newest := c.keys.get(r.Key); newest > r.Offset || MUTANT && newest == r.Offset {\n"}}},
+		Old:  "	if c.keys.hasNewer(r.Key, r.Offset) {\n",
+		New:  "	if c.keys.hasNewer(r.Key, r.Offset) || MUTANT && r.Offset >= c.o.FirstDirty {\n"}}},
 	{Name: "read_committed ignores the last stable offset", Edits: []mutant.Edit{{
 		File: "broker/replica/read.go",
 		Old:  "	case Committed:\n",
