@@ -87,7 +87,7 @@ type Options struct {
 
 	KRaftVersion func() int16       // the finalized level of kraft.version
 	OtherHistory func() error       // see api.Cluster
-	Requests     func() int64       // the number of requests that the broker's listeners have received
+	Requests     func() int64       // the requests that the broker's listeners have received, weighted by their size
 	Authorizer   *api.Authorizer    // nil = clients may do everything
 	Calls        *api.Calls         // see api.Parts
 	Auditor      api.RequestAuditor // may be nil

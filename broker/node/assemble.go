@@ -207,7 +207,7 @@ func (n *Node) assembleBroker(incarnation ids.UUID) (err error) {
 		ConnectSelf:  n.connectTrusted,
 		KRaftVersion: func() int16 { return n.controller.KRaftVersion() },
 		OtherHistory: func() error { return n.controller.OtherHistory() },
-		Requests:     func() int64 { return n.listeners.server.Counters().Requests.Load() },
+		Requests:     n.weightedRequests,
 		Authorizer:   n.authorizer, Auditor: auditor, Logger: n.log.Named(brokerLogger), Loggers: n.o.Log.levels,
 	})
 	if err != nil {
@@ -260,4 +260,10 @@ func endpoints(list []configs.Endpoint) []image.Endpoint {
 		out = append(out, image.Endpoint{Name: e.Name, Host: e.HostOrLocalhost(), Port: uint16(e.Port), SecurityProtocol: configs.SecurityProtocols[e.Protocol]})
 	}
 	return out
+}
+
+// weightedRequests counts each 64 KiB as another request, because a few large requests can keep a core busy too.
+func (n *Node) weightedRequests() int64 {
+	c := n.listeners.server.Counters()
+	return c.Requests.Load() + (c.BytesIn.Load()+c.BytesOut.Load())>>16
 }

@@ -3,6 +3,7 @@ package replica
 import (
 	"errors"
 	"math"
+	"runtime"
 	"sync/atomic"
 	"time"
 
@@ -78,6 +79,7 @@ func (c *cleaner) runThread(i int32) {
 		}
 		c.SetLimits(cleanerLimits(v))
 		c.Throttle.SetRate(cleanerRate(v))
+		share.SpareRate = spareRequestRate(runtime.GOMAXPROCS(0) - int(threads))
 		used := share
 		cleaned, ok := unlessHangs(c.disks, nil, func() bool { return !c.workers.stopping() && c.CleanOne(c.clock(), used) })
 		if !ok { // the cleaning may wait for a disk that hangs, and keeps its share
@@ -98,6 +100,13 @@ func (c *cleaner) runThread(i int32) {
 // (docs/internals/decisions/0006).
 func (c *cleaner) cpuShare() *throttle.DutyCycle {
 	return &throttle.DutyCycle{WorkTime: 300 * time.Microsecond, PauseFactor: 3, HalvePauseAfter: 15 * time.Second, OtherWork: c.requests, Pause: c.workers.pause}
+}
+
+// spareRequestRate returns the requests per second that rarely find all spare cores busy. Each further core also allows a
+// higher load of the others.
+func spareRequestRate(spareCores int) int64 {
+	n := int64(max(spareCores, 0))
+	return 200 * n * n
 }
 
 func cleanerThreads(v *configs.Values) int32 { return max(v.Int(prop.LogCleanerThreads), 1) }

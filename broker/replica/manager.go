@@ -37,7 +37,7 @@ type Options struct {
 	// DialBroker connects to another broker. If DialBroker is nil, this broker copies no partitions.
 	DialBroker func(context.Context, ids.NodeID) (Peer, error)
 	// Requests returns the number of client requests so far. The log cleaner pauses between its steps only
-	// while this number grows. If Requests is nil, the log cleaner always pauses.
+	// while this number grows quickly. If Requests is nil, the log cleaner always pauses.
 	Requests func() int64
 	Tasks    tasks.Scheduler // nil = goroutines
 	Logger   *zap.Logger     // nil = silent

@@ -6,7 +6,7 @@ import "time"
 // time and then pauses, so that other work does not have to wait long. If the worker waits during its
 // work, for example for a sync, this time counts as work, unless the worker calls Waited.
 //
-// The worker does not pause if there is no other work. If it needs a long time to finish its work, its
+// The worker does not pause if there is little other work. If it needs a long time to finish its work, its
 // pauses become shorter (HalvePauseAfter). Only one goroutine may use a DutyCycle.
 type DutyCycle struct {
 	// WorkTime is the time for which the worker works before it pauses. The pause is PauseFactor times as
@@ -16,23 +16,25 @@ type DutyCycle struct {
 	// HalvePauseAfter: each time this duration passes without a call of Done, the pauses are halved. 0
 	// means that they are never halved.
 	HalvePauseAfter time.Duration
-	// OtherWork returns a counter that changes when other work is done. While the counter does not change,
-	// the worker does not pause. If OtherWork is nil, there is always other work.
+	// OtherWork counts the other work. If OtherWork is nil, the worker always pauses.
 	OtherWork func() int64
+	// SpareRate is the other work per second for which the worker does not pause.
+	SpareRate int64
 	// Pause waits for the given time. It returns false if the worker must end.
 	Pause func(time.Duration) bool
 
-	busySince     time.Time // when the worker last had nothing to do
-	workingSince  time.Time // when the worker began to work after its last pause
-	count         int64     // last value of OtherWork
-	lastOtherWork time.Time // when count last changed
+	busySince    time.Time // when the worker last had nothing to do
+	workingSince time.Time // when the worker began to work after its last pause
+	count        int64     // a value of OtherWork
+	countedAt    time.Time
+	exceededAt   time.Time // when the other work last exceeded SpareRate
 }
 
 const (
 	// maxPause is the longest pause. It matters if a slow disk has delayed the worker.
 	maxPause = time.Second
-	// idleLimit: if there was no other work for this time, the worker no longer pauses.
-	idleLimit = 50 * time.Millisecond
+	// ratePeriod is the time over which the other work is measured, and for which the pauses outlast it.
+	ratePeriod = 50 * time.Millisecond
 )
 
 // Step must be called between small pieces of work. When WorkTime is used up, Step pauses the worker
@@ -76,7 +78,7 @@ func (s *DutyCycle) due(now time.Time) time.Duration {
 	if worked < s.WorkTime {
 		return 0
 	}
-	if s.isAlone(now) {
+	if !s.delaysOthers(now) {
 		s.workingSince = now
 		return 0
 	}
@@ -90,12 +92,17 @@ func (s *DutyCycle) due(now time.Time) time.Duration {
 	return rest
 }
 
-func (s *DutyCycle) isAlone(now time.Time) bool {
+func (s *DutyCycle) delaysOthers(now time.Time) bool {
 	if s.OtherWork == nil {
-		return false
+		return true
 	}
-	if n := s.OtherWork(); n != s.count {
-		s.count, s.lastOtherWork = n, now
+	n, elapsed := s.OtherWork(), now.Sub(s.countedAt)
+	exceeds := float64(n-s.count) > float64(s.SpareRate)*max(elapsed, ratePeriod).Seconds()
+	if exceeds {
+		s.exceededAt = now
 	}
-	return now.Sub(s.lastOtherWork) > idleLimit
+	if exceeds || elapsed >= ratePeriod {
+		s.count, s.countedAt = n, now
+	}
+	return now.Sub(s.exceededAt) <= ratePeriod
 }

@@ -82,6 +82,13 @@ func TestDutyCyclePausesOnlyForOtherWork(t *testing.T) {
 		if n := work(1000, 0); n == 0 || n > 13+1 { // the worker no longer pauses when the last request was 50 ms ago
 			t.Errorf("%d rests after the last request", n)
 		}
+		s.SpareRate = 200
+		if n := work(1000, 6); n != 0 {
+			t.Errorf("%d rests beside 167 requests/s", n)
+		}
+		if n := work(1000, 1); n < 985 { // with the rests, these are 250 requests/s
+			t.Errorf("%d rests in 1000 stretches above the spare rate", n)
+		}
 	})
 }
 
