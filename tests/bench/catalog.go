@@ -20,6 +20,7 @@ const (
 	tiered     = "tiered"
 	mirroring  = "mirror"
 	oldRecords = "old"
+	backlogs   = "backlogs"
 )
 
 // stages returns all measurements in the order in which they are made.
@@ -38,6 +39,9 @@ func stages() []stage {
 		{measurements: ofThreeNodes()},
 		ofProduction(),
 		ofOldRecords(),
+		ofBacklogs(),
+		{measurements: []measurement{ofCompaction()}},
+		{apart: true, measurements: []measurement{ofNewReplica()}},
 		ofNeighbours(),
 		{measurements: ofNewNodes()},
 		{apart: true, measurements: []measurement{
@@ -303,7 +307,7 @@ func ofLongRuns() []measurement {
 			shows("start_s", "… a controller starts on it and carries out a change (Kafka: with a heap of 6 GiB)", "s"),
 			shows("rss_mib", "… its memory then", "MiB", atMost(4096)),
 		}},
-		{name: "replicated-move", run: onNewCluster(movedPartition), floor: moveFloor, rows: []row{
+		{name: "replicated-move", run: onNewCluster(nil, movedPartition), floor: moveFloor, rows: []row{
 			shows("ratio", fmt.Sprintf("a partition of %g GB moves at %d MB/s: p99 of acknowledgements ÷ p99 without", float64(*moveMB)/1000, moveMBps), "×", atMost(1.1).times(floor)),
 			shows("busy_p99_ms", "… p99 while it moves", "ms"),
 			shows("quiet_p99_ms", "… p99 before and after", "ms"),

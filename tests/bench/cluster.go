@@ -39,9 +39,9 @@ type cluster struct {
 }
 
 // onNewCluster returns a measurement on a cluster that has done nothing before.
-func onNewCluster(measure func(*cluster) (figures, error)) func(*bench, node.Software) (figures, error) {
+func onNewCluster(settings map[string]string, measure func(*cluster) (figures, error)) func(*bench, node.Software) (figures, error) {
 	return func(b *bench, sw node.Software) (figures, error) {
-		c := &cluster{bench: b}
+		c := &cluster{bench: b, settings: settings}
 		defer c.close()
 		if err := c.start(sw); err != nil {
 			return nil, err

@@ -15,7 +15,7 @@ import (
 
 const livePartitions, liveRate, liveValueBytes = 6, 100, 1024
 
-// liveLoad is a producer of liveRate records per second with acks=all, and a consumer at the end of the same topic.
+// liveLoad is a producer with a fixed rate and acks=all, and a consumer at the end of the same topic.
 // The producer does not wait for answers, so a pause of the server counts for every record that is sent during it.
 type liveLoad struct {
 	topic              string
@@ -32,7 +32,7 @@ type liveLoad struct {
 
 type liveSample struct{ sent, acknowledged, consumed time.Time }
 
-func startLiveLoad(ctx context.Context, brokers []string, topic string) (l *liveLoad, err error) {
+func startLiveLoad(ctx context.Context, brokers []string, topic string, rate int) (l *liveLoad, err error) {
 	l = &liveLoad{topic: topic}
 	if l.producer, err = plainProducer(brokers, topic, kgo.ProducerLinger(0)); err != nil {
 		return nil, err
@@ -44,7 +44,7 @@ func startLiveLoad(ctx context.Context, brokers []string, topic string) (l *live
 		return nil, err
 	}
 	ctx, l.cancel = context.WithCancel(ctx)
-	l.running.Go(func() { l.produce(ctx) })
+	l.running.Go(func() { l.produce(ctx, rate) })
 	l.running.Go(func() { l.consume(ctx) })
 	return l, nil
 }
@@ -62,10 +62,10 @@ func (l *liveLoad) close() {
 	l.consumer.Close()
 }
 
-func (l *liveLoad) produce(ctx context.Context) {
+func (l *liveLoad) produce(ctx context.Context, rate int) {
 	value, began := make([]byte, liveValueBytes), time.Now()
 	for i := 0; ctx.Err() == nil; i++ {
-		time.Sleep(time.Until(began.Add(time.Duration(i) * time.Second / liveRate)))
+		time.Sleep(time.Until(began.Add(time.Duration(i) * time.Second / time.Duration(rate))))
 		index := kgo.RecordHeader{Key: "index", Value: []byte(strconv.Itoa(i))}
 		record := &kgo.Record{Partition: int32(i % livePartitions), Value: value, Headers: []kgo.RecordHeader{index}}
 		l.update(nil, func() { l.samples = append(l.samples, liveSample{sent: time.Now()}) })

@@ -209,7 +209,7 @@ func (l *lab) clean(topic string) (figures, error) {
 	}
 	used = cpuSeconds(l.PID()) - used
 	mb := float64(bytes) / 1e6
-	return figures{"MBps": mb / time.Since(begin).Seconds(), "MBps_core": mb / used, "MB": mb}, nil
+	return figures{"MBps": mb / time.Since(begin).Seconds(), "MBps_core": mb / used, "MB": mb, "s": time.Since(begin).Seconds(), "cpu_s": used}, nil
 }
 
 // segments returns the log files of partition 0 and the base offset of the active

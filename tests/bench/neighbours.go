@@ -101,7 +101,7 @@ func withLiveLoad(c *cluster, application besideLoad) (figures, error) {
 	if err != nil {
 		return nil, err
 	}
-	live, err := startLiveLoad(ctx, c.nodes.Addrs(), topic)
+	live, err := startLiveLoad(ctx, c.nodes.Addrs(), topic, liveRate)
 	if err != nil {
 		return nil, err
 	}

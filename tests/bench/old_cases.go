@@ -23,6 +23,7 @@ type oldCase struct {
 
 	partitions, replicas int  // of the old topic; the defaults are livePartitions and 1
 	samePartitions       bool // the live topic gets the old records
+	allLead              bool // each node leads a third of the partitions, and has oldBytes
 
 	// These describe the nodes of a case that is not compared.
 	settings          map[string]string
@@ -35,6 +36,7 @@ var oldCases = []oldCase{
 	{name: "old-consumer", what: "a consumer reads old records", work: consumeOld, compared: true},
 	{name: "old-replicas", what: "new replicas copy old records", work: addReplicas, compared: true},
 	{name: "old-return", what: "a broker returns and catches up", work: returnBroker, replicas: 3, compared: true},
+	{name: "old-all-replicas", what: "all brokers copy old records from each other", work: addReplicas, partitions: 18, allLead: true},
 	{name: "old-replaced-disk", what: "a broker fills a replaced disk", work: replaceDisk, replicas: 3},
 	{name: "old-disk-move", what: "partitions move between disks", work: moveBetweenDisks, twoDisks: true},
 	{name: "old-compaction", what: "compaction", work: compactOld, partitions: 1, settings: frequentCleaning},
@@ -106,12 +108,12 @@ func consumeBothTopics(r *oldRound) error {
 }
 
 func addReplicas(r *oldRound) error {
-	if err := r.writeOld(oldBytes); err != nil {
+	if err := r.writeOld(r.leaders() * oldBytes); err != nil {
 		return err
 	}
 	var req kadm.AlterPartitionAssignmentsReq
 	for p := range int32(r.partitions) {
-		req.Assign(r.old, p, []int32{1, 2, 3})
+		req.Assign(r.old, p, r.replicasOf(p))
 	}
 	return r.measureMove(func() error {
 		resp, err := kadm.NewClient(r.cl).AlterPartitionAssignments(r.ctx, req)

@@ -36,6 +36,7 @@ type oldRound struct {
 	live       *liveLoad
 	old        string // the topic with the old records
 	partitions int    // of that topic
+	allLead    bool   // see oldCase
 	out        figures
 }
 
@@ -76,12 +77,12 @@ func (oc oldCase) measure(c *cluster) (figures, error) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), clusterLimit)
 	defer cancel()
-	r := &oldRound{cluster: c, ctx: ctx, leader: &lab{c.bench, c.nodes[0], c.cl}, partitions: cmp.Or(oc.partitions, livePartitions)}
+	r := &oldRound{cluster: c, ctx: ctx, leader: &lab{c.bench, c.nodes[0], c.cl}, partitions: cmp.Or(oc.partitions, livePartitions), allLead: oc.allLead}
 	topic, err := r.createTopic(livePartitions, 3)
 	if err != nil {
 		return nil, err
 	}
-	if r.live, err = startLiveLoad(ctx, c.nodes.Addrs()[:1], topic); err != nil {
+	if r.live, err = startLiveLoad(ctx, c.nodes.Addrs()[:1], topic, liveRate); err != nil {
 		return nil, err
 	}
 	defer r.live.close()
@@ -110,10 +111,22 @@ func (oc oldCase) measure(c *cluster) (figures, error) {
 func (r *oldRound) createTopic(partitions, replicas int) (string, error) {
 	r.run++
 	topic := fmt.Sprint(roundTopics, r.run)
-	if err := r.placePartitions(topic, partitions, []int32{1, 2, 3}[:replicas]); err != nil {
-		return "", err
+	on := func(partition int32) []int32 { return r.replicasOf(partition)[:replicas] }
+	if err := r.placeEach(topic, partitions, on); err != nil || r.allLead && replicas < 3 {
+		return topic, err
 	}
 	return topic, r.await(topic, r.nodes[:replicas])
+}
+
+func (r *oldRound) leaders() int {
+	if r.allLead {
+		return len(r.nodes)
+	}
+	return 1
+}
+
+func (r *oldRound) replicasOf(partition int32) []int32 {
+	return []int32{1, 2, 3, 1, 2}[int(partition)%r.leaders():][:3]
 }
 
 // writeOld writes the old records, and removes their files from the page cache of all nodes.
@@ -135,10 +148,7 @@ func (r *oldRound) writeOld(bytes int) error {
 	// The live consumer must have passed the old records, or it would read them into the cache again.
 	_, err = r.live.during(r.ctx, oldMargin)
 	for _, s := range r.nodes {
-		folders, _ := filepath.Glob(filepath.Join(s.LogDir()+"*", r.old+"-*"))
-		for _, dir := range folders {
-			err = errors.Join(err, chillFolder(dir))
-		}
+		err = errors.Join(err, chillTopic(s, r.old))
 	}
 	return err
 }
@@ -160,7 +170,7 @@ func chillFolder(dir string) error {
 // disk, so that it includes neither the start of a JVM nor the interval of a background task.
 func (r *oldRound) measureMove(move func() error) error {
 	const firstReadsBytes = 256 << 10
-	touchMemory(3 * oldBytes >> 20)
+	touchMemory(3 * int64(r.leaders()) * oldBytes >> 20)
 	time.Sleep(2 * oldMargin) // keeps the preparation out of the margin
 	before, stolenBefore := diskBytesRead(r.leader.PID()), stolen()
 	moved := make(chan error, 1)

@@ -49,24 +49,30 @@ func consume(b *bench, s *node.Server) (figures, error) {
 		return nil, err
 	}
 	f["franz_cpu"] = franz["cpu_s_per_gib"]
-	f["librdkafka_cpu"], err = b.consumeWithPython(s, topic)
+	python, err := b.consumeWithPython(s, topic, *mib<<20)
+	f["librdkafka_cpu"] = python["cpu_s_per_gib"]
 	return f, err
 }
 
-// consumeWithPython returns the server's CPU seconds for each GiB that librdkafka reads.
-func (b *bench) consumeWithPython(s *node.Server, topic string) (float64, error) {
+// consumeWithPython reads with librdkafka.
+func (b *bench) consumeWithPython(s *node.Server, topic string, bytes int64) (figures, error) {
 	python, err := clients.PythonInterpreter(filepath.Join(b.root, ".cache"))
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), stepLimit)
 	defer cancel()
-	before := cpuSeconds(s.PID())
-	out, err := exec.CommandContext(ctx, python, filepath.Join(b.root, "tests", "bench", "consume.py"), s.Addr(), topic, payload()).CombinedOutput()
-	if err != nil {
-		return 0, fmt.Errorf("consume.py: %w: %s", err, out)
+	script := filepath.Join(b.root, "tests", "bench", "consume.py")
+	return serverCPUOf(exec.CommandContext(ctx, python, script, s.Addr(), topic, fmt.Sprint(bytes)), s, bytes)
+}
+
+// serverCPUOf runs a consumer. The rate includes its start.
+func serverCPUOf(consumer *exec.Cmd, s *node.Server, bytes int64) (figures, error) {
+	began, before := time.Now(), cpuSeconds(s.PID())
+	if out, err := consumer.CombinedOutput(); err != nil {
+		return nil, fmt.Errorf("%v: %w: %s", consumer, err, out)
 	}
-	return (cpuSeconds(s.PID()) - before) / (float64(*mib) / 1024), nil
+	return figures{"cpu_s_per_gib": (cpuSeconds(s.PID()) - before) * (1 << 30) / float64(bytes), "MBps": float64(bytes) / 1e6 / time.Since(began).Seconds()}, nil
 }
 
 func consumeWithMinBytes(b *bench, s *node.Server) (figures, error) {

@@ -29,8 +29,8 @@ func ofSlowBroker() []measurement {
 	return []measurement{
 		{name: "slow-link", run: slowLink, kafka: oneRound, rows: rows("a node's link falls to 200 kbit/s")},
 		{name: "slow-disk", run: slowDisk, kafka: oneRound, rows: rows("a node's disk falls to 50 writes/s")},
-		{name: "slow-process", run: onNewCluster(slowProcess), kafka: oneRound, rows: rows("a node begins to pause")},
-		{name: "slow-process-leave-isr", run: slowProcessLeavesISR, kafka: noRound, rows: rows("a node begins to pause, with leave-isr")},
+		{name: "slow-process", run: onNewCluster(nil, slowProcess), kafka: oneRound, rows: rows("a node begins to pause")},
+		{name: "slow-process-leave-isr", run: onNewCluster(map[string]string{"gregor.slow.broker.action": "leave-isr"}, slowProcess), kafka: noRound, rows: rows("a node begins to pause, with leave-isr")},
 	}
 }
 
@@ -41,29 +41,17 @@ func slowProcess(c *cluster) (figures, error) {
 	})
 }
 
-func slowProcessLeavesISR(b *bench, sw node.Software) (figures, error) {
-	c := &cluster{bench: b, settings: map[string]string{"gregor.slow.broker.action": "leave-isr"}}
-	defer c.close()
-	if err := c.start(sw); err != nil {
-		return nil, err
-	}
-	return slowProcess(c)
-}
-
 // slowDisk flushes each batch, because the page cache would hide the disk at this rate.
 func slowDisk(b *bench, sw node.Software) (figures, error) {
 	sw, err := sw.Limited(node.Limits{WritesPerSecond: 1_000_000})
 	if err != nil {
 		return nil, err
 	}
-	c := &cluster{bench: b, settings: map[string]string{"log.flush.interval.messages": "1"}}
-	defer c.close()
-	if err := c.start(sw); err != nil {
-		return nil, err
-	}
-	return c.besideSlowNode(func(_ context.Context, s *node.Server) error {
+	limitWrites := func(_ context.Context, s *node.Server) error {
 		return s.ChangeLimits(node.Limits{WritesPerSecond: 50})
-	})
+	}
+	measure := func(c *cluster) (figures, error) { return c.besideSlowNode(limitWrites) }
+	return onNewCluster(map[string]string{"log.flush.interval.messages": "1"}, measure)(b, sw)
 }
 
 func slowLink(b *bench, sw node.Software) (figures, error) {

@@ -13,6 +13,7 @@
 //	flood-floor  the same with -rf processes that only checksum, append and replicate; baseline of flood
 //	batches   -clients franz-go producers write small batches to random partitions, and -n consumer groups read them
 //	fetch     reads a topic -n times, without decoding its records
+//	files-floor  a process only sends the log files of a topic in -dir; baseline of consume
 //	fan-out   -n consumers wait at the end of a partition that gets -rate records/s [CPU time of a delivery]
 //	fan-out-floor  the same with a process that only reads requests and writes responses
 //	touch     writes a record to each partition of the topics that the mode topics has created
@@ -98,7 +99,7 @@ func parse(args []string) options {
 	fs.IntVar(&o.clients, "clients", 1, "producers or share consumers at once")
 	fs.IntVar(&o.partitions, "partitions", 6, "partitions of a topic")
 	fs.IntVar(&o.rf, "rf", 1, "replication factor")
-	fs.StringVar(&o.dir, "dir", "", "folder to write to (floor-ack)")
+	fs.StringVar(&o.dir, "dir", "", "folder to write to (floor-ack) or to read (files-floor)")
 	fs.StringVar(&o.address, "address", "", "file to write the address to (floor-ack)")
 	fs.StringVar(&o.cold, "cold", "", "file to read as well (floor-ack)")
 	fs.StringVar(&o.copy, "copy", "", "file to copy -cold to (floor-ack)")
@@ -131,6 +132,7 @@ func main() {
 		"members": members, "classic": classic, "commits": commits, "fill-offsets": fillOffsets, "loaded": awaitLoaded, "changes": changes, "txn": transactions, "share": share, "share-ack": shareAcknowledgements, "share-txn": shareTransactions, "s3": serveS3, "upload": upload, "download": download, "floor": floor, floorServerMode: floorServer,
 		"batches": batches, "flood": flood, "flood-floor": floodFloor, floorLogMode: floorLog, "fetch": fetchAll, "fan-out": fanOut, "touch": touch, "steady": steady,
 		"steady-floor": steadyFloor, "fan-out-floor": fanOutFloor, floorFanMode: floorFan, "careless": beCareless,
+		"files-floor": filesFloor, floorFilesMode: floorFiles,
 	}
 	if len(os.Args) < 2 || modes[os.Args[1]] == nil {
 		fmt.Fprintln(os.Stderr, "usage: kbench", strings.Join(slices.Sorted(maps.Keys(modes)), "|"), "[flags]")
