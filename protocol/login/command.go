@@ -5,8 +5,10 @@ import (
 	"crypto/tls"
 	"fmt"
 	"strings"
+	"sync"
 
 	"github.com/gregorbroker/gregor/protocol/configs"
+	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/sasl"
 	"github.com/gregorbroker/gregor/protocol/tlsconfig"
@@ -15,6 +17,12 @@ import (
 // Command returns the security settings of a command that connects to a cluster. props are the
 // properties of a Java client: security.protocol, ssl.*, sasl.mechanism and sasl.jaas.config. See also AddJavaKeys.
 func Command(props map[string]string) (*conn.Security, error) {
+	return CommandFollowing(props, func() map[string]string { return nil })
+}
+
+// CommandFollowing is Command for the properties of a file. If they contain the trusted certificates themselves, as those
+// of gregor init do, each new connection takes these from readAgain, which returns nil after an error.
+func CommandFollowing(props map[string]string, readAgain func() map[string]string) (*conn.Security, error) {
 	v, _ := configs.Resolve(props) // errors are ignored: they are about keys that only a node needs
 	out, protocol := &conn.Security{}, strings.ToUpper(props["security.protocol"])
 	switch protocol {
@@ -23,7 +31,7 @@ func Command(props map[string]string) (*conn.Security, error) {
 		return nil, fmt.Errorf("security.protocol: %s: use SASL_SSL, SSL, SASL_PLAINTEXT or PLAINTEXT", props["security.protocol"])
 	}
 	if strings.HasSuffix(protocol, "SSL") {
-		if err := setCommandTLS(out, props, v); err != nil {
+		if err := setCommandTLS(out, props, v, readAgain); err != nil {
 			return nil, err
 		}
 	}
@@ -36,7 +44,7 @@ func Command(props map[string]string) (*conn.Security, error) {
 	return out, nil
 }
 
-func setCommandTLS(of *conn.Security, props clientProperties, v *configs.Values) error {
+func setCommandTLS(of *conn.Security, props clientProperties, v *configs.Values, readAgain func() map[string]string) error {
 	l, err := tlsconfig.Load(v, tlsconfig.Options{Name: "client", ClientOnly: true})
 	if err != nil {
 		return err
@@ -45,7 +53,14 @@ func setCommandTLS(of *conn.Security, props clientProperties, v *configs.Values)
 	if verifies {
 		of.Trusted = l.Trusted()
 	}
+	// The console and the mirror outlive a certificate authority, so each new connection reads the stores again.
+	// Unchanged files are not parsed, and reading them costs far less than the handshake.
+	var reloading sync.Mutex
 	of.ClientTLS = func(host string) *tls.Config {
+		reloading.Lock()
+		v = withPresentTrust(v, readAgain)
+		_, _ = l.Reload(v) // after an error, such as a half-written file, the present stores remain in use
+		reloading.Unlock()
 		c := l.Client(host)
 		if !verifies {
 			c.VerifyConnection = nil
@@ -53,6 +68,20 @@ func setCommandTLS(of *conn.Security, props clientProperties, v *configs.Values)
 		return c
 	}
 	return err
+}
+
+// withPresentTrust ignores a file that has lost the key, because the command would then trust the system's authorities.
+func withPresentTrust(v *configs.Values, readAgain func() map[string]string) *configs.Values {
+	key := prop.SSLTruststoreCertificates.Name()
+	old, _ := v.Raw(key)
+	if old == "" {
+		return v
+	}
+	present := readAgain()[key]
+	if strings.TrimSpace(present) == "" || present == old {
+		return v
+	}
+	return v.Overlay(map[string]string{key: present})
 }
 
 func (s scope) setLogin(of *conn.Security) error {

@@ -118,6 +118,7 @@ func (o *Options) Dialer() (*conn.Dialer, error) {
 	if err != nil {
 		return nil, err
 	}
+	source := Options{Config: o.file(), Properties: o.Properties} // a copy, because other goroutines dial
 	if err := o.chooseBrokers(props, unknown); err != nil {
 		return nil, err
 	}
@@ -125,11 +126,20 @@ func (o *Options) Dialer() (*conn.Dialer, error) {
 		o.warned = true
 		command.Notice("%s: ignoring %s", o.file(), strings.Join(unknown, ", "))
 	}
-	security, err := login.Command(props)
+	security, err := login.CommandFollowing(props, source.readAgain)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", cmp.Or(o.file(), "client properties"), err)
 	}
 	return &conn.Dialer{Security: security, Timeout: dial.Timeout}, nil
+}
+
+// readAgain returns the present properties of o.Config. It returns nil after an error, and for a pipe, which would block.
+func (o *Options) readAgain() map[string]string {
+	if info, err := os.Stat(o.Config); err != nil || !info.Mode().IsRegular() {
+		return nil
+	}
+	props, _, _ := o.readProperties()
+	return props
 }
 
 // LacksQuorum reports whether Open has found no active controller, and none has answered since.
