@@ -2,6 +2,7 @@ package decide
 
 import (
 	"slices"
+	"strconv"
 
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/controller/records"
@@ -197,6 +198,8 @@ func UnregisterBroker(e *Env, req *kmsg.UnregisterBrokerRequest) (Decision, erro
 		return inISR(id)(p) || slices.Contains(p.ELR, id)
 	})
 	e.removeMarkedRates(&d, id)
+	// A later broker with this id would inherit the cordon, and no client can remove it through a broker that is down.
+	e.setConfig(&d, image.Resource{Type: image.BrokerResource, Name: strconv.Itoa(int(id))}, cordonedKey, "")
 	d.add(&records.UnregisterBrokerRecord{BrokerID: id, BrokerEpoch: b.Epoch}, 0)
 	return d, nil
 }

@@ -92,13 +92,22 @@ func newClusterUpgradeCommand(o *Options) *cobra.Command {
 }
 
 func printBrokers(t io.Writer, list []cluster.Broker) {
-	fmt.Fprintln(t, "BROKER\tADDRESS\tRACK\tSTATE\tRELEASE\tLEADS\tREPLICAS")
+	// Released charts read the fourth and the last column, so the cordon is neither a state nor at the end.
+	hasCordon := slices.ContainsFunc(list, cluster.Broker.IsCordoned)
+	cordonCell := func(text string) string {
+		if !hasCordon {
+			return ""
+		}
+		return human.OrDash(text) + "\t"
+	}
+	fmt.Fprintf(t, "BROKER\tADDRESS\tRACK\tSTATE\tRELEASE\t%sLEADS\tREPLICAS\n", cordonCell("CORDON"))
 	for _, b := range list {
 		state := "active"
 		if b.Fenced {
 			state = "fenced"
 		}
-		fmt.Fprintf(t, "%d\t%s:%d\t%s\t%s\t%s\t%d\t%d\n", b.ID, human.Text(b.Host), b.Port, human.OrDash(human.Text(b.Rack)), state, human.OrDash(b.Release), b.Leads, b.Replicas)
+		fmt.Fprintf(t, "%d\t%s:%d\t%s\t%s\t%s\t%s%d\t%d\n", b.ID, human.Text(b.Host), b.Port, human.OrDash(human.Text(b.Rack)),
+			state, human.OrDash(b.Release), cordonCell(b.Cordon), b.Leads, b.Replicas)
 	}
 }
 

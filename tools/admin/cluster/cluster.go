@@ -6,11 +6,13 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"github.com/gregorbroker/gregor/controller/balance"
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/tools/admin"
 	"github.com/gregorbroker/gregor/tools/admin/moves"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"maps"
 	"slices"
 	"strings"
 )
@@ -26,6 +28,8 @@ type Broker struct {
 	Release  string `json:"release"`  // Kafka release, by the newest metadata version that it supports; empty if the broker does not answer
 	Leads    int    `json:"leads"`    // number of partitions that the broker leads
 	Replicas int    `json:"replicas"` // number of partitions with a replica on the broker
+	// Cordon says which log directories get no new replicas: none, some or all. It is empty if the broker does not reveal that.
+	Cordon string `json:"cordon"`
 }
 
 // Brokers returns all brokers, also fenced ones. They are returned with the errors of single brokers and topics.
@@ -53,9 +57,14 @@ func Brokers(ctx context.Context, cl *kgo.Client) ([]Broker, error) {
 		features, err := Features(ctx, broker)
 		return releaseOf(features), err
 	})
+	// Listing the brokers needs no right on the cluster, and must not wait twice for a broker that hangs.
+	cordons, _ := moves.EachBroker(s, slices.Sorted(maps.Keys(releases)), func(_ int32, broker kmsg.Requestor) (string, error) {
+		return cordonOf(ctx, broker)
+	})
 	var out []Broker
 	for _, b := range resp.Brokers {
 		n := Broker{Cluster: resp.ClusterID, ID: b.NodeID, Host: b.Host, Port: b.Port, Fenced: b.IsFenced, Release: releases[b.NodeID], Leads: leads[b.NodeID], Replicas: replicas[b.NodeID]}
+		n.Cordon = cordons[b.NodeID]
 		if b.Rack != nil {
 			n.Rack = *b.Rack
 		}
@@ -64,6 +73,30 @@ func Brokers(ctx context.Context, cl *kgo.Client) ([]Broker, error) {
 	slices.SortFunc(out, func(a, b Broker) int { return cmp.Compare(a.ID, b.ID) })
 	return out, errors.Join(state.Err(), err)
 }
+
+// cordonOf checks the permission first, because each denied request is a line in the audit log.
+func cordonOf(ctx context.Context, broker kmsg.Requestor) (string, error) {
+	allowed, err := admin.ClusterOperations(ctx, broker)
+	if err != nil || allowed&(1<<kmsg.ACLOperationDescribe) == 0 {
+		return "", err
+	}
+	resp, err := admin.DescribeLogDirs(ctx, broker, admin.NoPartitions)
+	if err != nil {
+		return "", err
+	}
+	switch dirs, err := balance.ReadLogDirs(resp); {
+	case err != nil:
+		return "", err
+	case len(dirs.Cordoned()) == 0:
+		return "none", nil
+	case dirs.AllCordoned():
+		return "all", nil
+	}
+	return "some", nil
+}
+
+// IsCordoned reports whether the broker is known to have a cordoned log directory.
+func (b Broker) IsCordoned() bool { return b.Cordon != "" && b.Cordon != "none" }
 
 // releaseOf returns the Kafka release of a broker's newest metadata version, such as "v4.4". The request versions would
 // give a wrong guess for a broker that lacks some requests.
