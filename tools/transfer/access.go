@@ -61,7 +61,7 @@ func CopyAccess(ctx context.Context, source, destination *kgo.Client, o AccessOp
 	}
 	c.wanted, c.unreadACLs = ACLs(ctx, source)
 	c.hasMoved = o.Moved.principals(slices.Concat(c.wanted, c.present))
-	c.vital = vitalPrincipals(c.present)
+	c.vital = VitalPrincipals(c.present)
 	c.areVitalSuper = len(c.vital) == 0
 	if o.Login != "" {
 		c.vital[principal.User+":"+o.Login] = true

@@ -56,7 +56,7 @@ func ACLs(ctx context.Context, cl *kgo.Client) (out []archive.ACL, _ error) {
 // AddACLs adds the entries that a cluster lacks, and returns their number.
 func AddACLs(ctx context.Context, cl *kgo.Client, wanted []archive.ACL, execute bool) (int, error) {
 	present, err := ACLs(ctx, cl)
-	missing := without(wanted, present)
+	missing := ACLsWithout(wanted, present)
 	for _, some := range aclRequests(missing) {
 		if err == nil && execute {
 			err = createACLs(ctx, cl, some)
@@ -65,8 +65,8 @@ func AddACLs(ctx context.Context, cl *kgo.Client, wanted []archive.ACL, execute 
 	return len(missing), err
 }
 
-// without returns the entries that are not among the others, in an order that does not depend on the broker.
-func without(entries, others []archive.ACL) []archive.ACL {
+// ACLsWithout returns the entries that are not among the others, in an order that does not depend on the broker.
+func ACLsWithout(entries, others []archive.ACL) []archive.ACL {
 	rest := map[archive.ACL]bool{}
 	for _, a := range entries {
 		rest[a] = true
@@ -94,6 +94,22 @@ func aclRequests(list []archive.ACL) [][]archive.ACL {
 		}
 	}
 	return slices.AppendSeq(slices.Collect(slices.Chunk(first, aclsPerRequest)), slices.Chunk(last, aclsPerRequest))
+}
+
+// removalRequests puts DENY last, so that an interruption grants nobody too much.
+func removalRequests(list []archive.ACL) [][]archive.ACL {
+	slices.SortStableFunc(list, func(a, b archive.ACL) int { return cmp.Compare(b.Permission, a.Permission) })
+	return slices.Collect(slices.Chunk(list, aclsPerRequest))
+}
+
+// RemoveACLs removes exactly these entries. It reorders the list.
+func RemoveACLs(ctx context.Context, cl *kgo.Client, list []archive.ACL) error {
+	for _, some := range removalRequests(list) {
+		if err := deleteACLs(ctx, cl, some); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func createACLs(ctx context.Context, cl *kgo.Client, list []archive.ACL) error {
@@ -124,8 +140,8 @@ func filterOf(a archive.ACL) acl.Filter {
 	}
 }
 
-// aclText returns a text such as "ALLOW User:app READ on TOPIC orders".
-func aclText(a archive.ACL) string {
+// ACLText returns a text such as "ALLOW User:app READ on TOPIC orders".
+func ACLText(a archive.ACL) string {
 	f := filterOf(a)
 	text := fmt.Sprintf("%v %s %v on %v %s", f.PermissionType, a.Principal, f.Operation, f.ResourceType, a.Name)
 	if a.Pattern == prefixed {
@@ -137,8 +153,8 @@ func aclText(a archive.ACL) string {
 	return text
 }
 
-// vitalPrincipals returns those that are allowed CLUSTER_ACTION. Brokers and copies need it, unless they are super users.
-func vitalPrincipals(entries []archive.ACL) map[string]bool {
+// VitalPrincipals returns those that are allowed CLUSTER_ACTION. Brokers and copies need it, unless they are super users.
+func VitalPrincipals(entries []archive.ACL) map[string]bool {
 	vital := map[string]bool{}
 	for _, a := range entries {
 		op := kmsg.ACLOperation(a.Operation)
@@ -157,7 +173,7 @@ func (c *accessCopy) copyACLs(ctx context.Context) error {
 	if err != nil {
 		return c.unread("ACLs", "DESCRIBE", err)
 	}
-	missing, err := c.ofChosenTopics(ctx, c.source, without(wanted, c.present), slices.ContainsFunc)
+	missing, err := c.ofChosenTopics(ctx, c.source, ACLsWithout(wanted, c.present), slices.ContainsFunc)
 	if err != nil {
 		return fmt.Errorf("the source's topics: %w", err)
 	}
@@ -170,7 +186,7 @@ func (c *accessCopy) copyACLs(ctx context.Context) error {
 			return err
 		}
 	}
-	extra, err := c.ofChosenTopics(ctx, c.destination, without(c.present, wanted), hasOnly)
+	extra, err := c.ofChosenTopics(ctx, c.destination, ACLsWithout(c.present, wanted), hasOnly)
 	if err != nil {
 		return fmt.Errorf("the destination's topics: %w", err)
 	}
@@ -180,7 +196,7 @@ func (c *accessCopy) copyACLs(ctx context.Context) error {
 	extra = slices.DeleteFunc(extra, func(a archive.ACL) bool { return a.Permission == deny || c.vital[a.Principal] || c.belongsToMoved(a) })
 	if len(extra) > 0 {
 		c.leave("The destination keeps %s that the source lacks, such as %s. If you have revoked rights, revoke them there too.",
-			human.Count(len(extra), "ACL", "ACLs"), aclText(extra[0]))
+			human.Count(len(extra), "ACL", "ACLs"), ACLText(extra[0]))
 	}
 	return nil
 }
@@ -196,7 +212,7 @@ func (c *accessCopy) applyACLs(ctx context.Context, verb string, list []archive.
 		}
 	}
 	for _, a := range list {
-		c.changed("%s the ACL %s", verb, aclText(a))
+		c.changed("%s the ACL %s", verb, ACLText(a))
 	}
 	return nil
 }
@@ -238,7 +254,7 @@ func (c *accessCopy) copiable(ctx context.Context, list []archive.ACL) []archive
 	return slices.DeleteFunc(list, func(a archive.ACL) bool {
 		reason := c.whyNotCopied(a, hasGroups)
 		if reason != "" {
-			c.leave("The ACL %s is not copied, because %s.", aclText(a), reason)
+			c.leave("The ACL %s is not copied, because %s.", ACLText(a), reason)
 		}
 		return reason != ""
 	})
@@ -280,9 +296,7 @@ func (c *accessCopy) removeACLs(ctx context.Context, extra []archive.ACL) error 
 	for _, who := range slices.Sorted(maps.Keys(kept)) {
 		c.leave("%s keeps ACLs that the source lacks, because the mirror or the destination's brokers may need them.", who)
 	}
-	// DENY is last, so that an interruption grants nobody too much.
-	slices.SortStableFunc(extra, func(a, b archive.ACL) int { return cmp.Compare(b.Permission, a.Permission) })
-	for some := range slices.Chunk(extra, aclsPerRequest) {
+	for _, some := range removalRequests(extra) {
 		if err := c.applyACLs(ctx, "remove", some, deleteACLs); err != nil {
 			return err
 		}

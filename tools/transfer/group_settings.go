@@ -22,7 +22,7 @@ func GroupSettings(ctx context.Context, cl *kgo.Client) (map[string]Settings, er
 	if errors.Is(markUnavailable(ctx, cl, kmsg.ListConfigResources, err), ErrUnavailable) {
 		return nil, nil
 	}
-	return readSettings(ctx, cl, kmsg.ConfigResourceTypeGroupConfig, names), err
+	return ReadGroupSettings(ctx, cl, names), err
 }
 
 // AddGroupSettings gives settings to the groups that have none, and returns their number.
@@ -68,7 +68,7 @@ func replaceSettings(wanted, present map[string]string) (set map[string]string, 
 // setGroupSettings applies a rule to each group, and returns the number of groups that the rule changes.
 func setGroupSettings(ctx context.Context, cl *kgo.Client, wanted map[string]map[string]string, execute bool, rule SettingsRule) (changed int, failed error) {
 	names := slices.Sorted(maps.Keys(wanted))
-	found := readSettings(ctx, cl, kmsg.ConfigResourceTypeGroupConfig, names)
+	found := ReadGroupSettings(ctx, cl, names)
 	for _, name := range names {
 		isChanged, err := rule.apply(ctx, cl, name, wanted[name], found[name], execute)
 		if err != nil {
@@ -82,7 +82,7 @@ func setGroupSettings(ctx context.Context, cl *kgo.Client, wanted map[string]map
 
 // SetSettingsOfGroup applies a rule to one group, and reports whether the rule changes it.
 func SetSettingsOfGroup(ctx context.Context, cl *kgo.Client, name string, wanted map[string]string, execute bool, rule SettingsRule) (bool, error) {
-	found := readSettings(ctx, cl, kmsg.ConfigResourceTypeGroupConfig, []string{name})
+	found := ReadGroupSettings(ctx, cl, []string{name})
 	return rule.apply(ctx, cl, name, wanted, found[name], execute)
 }
 

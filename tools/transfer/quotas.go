@@ -33,8 +33,8 @@ func Quotas(ctx context.Context, cl *kgo.Client) (out []archive.Quota, _ error) 
 	return out, markUnavailable(ctx, cl, kmsg.DescribeClientQuotas, err)
 }
 
-// quotaName returns a text that identifies a quota, such as `producer_byte_rate of user "app"`.
-func quotaName(q archive.Quota) string {
+// QuotaName returns a text that identifies a quota, such as `producer_byte_rate of user "app"`.
+func QuotaName(q archive.Quota) string {
 	var parts []string
 	for _, kind := range slices.Sorted(maps.Keys(q.Entity)) {
 		if name := q.Entity[kind]; name == nil {
@@ -49,7 +49,7 @@ func quotaName(q archive.Quota) string {
 func quotaValues(list []archive.Quota) map[string]float64 {
 	values := map[string]float64{}
 	for _, q := range list {
-		values[quotaName(q)] = q.Value
+		values[QuotaName(q)] = q.Value
 	}
 	return values
 }
@@ -63,7 +63,7 @@ func AddQuotas(ctx context.Context, cl *kgo.Client, wanted []archive.Quota, exec
 	present, err := Quotas(ctx, cl)
 	values := quotaValues(present)
 	for _, q := range wanted {
-		if _, has := values[quotaName(q)]; has {
+		if _, has := values[QuotaName(q)]; has {
 			continue
 		}
 		missing++
@@ -85,7 +85,7 @@ func (c *accessCopy) copyQuotas(ctx context.Context) error {
 	}
 	values := quotaValues(present)
 	for _, q := range wanted {
-		name := quotaName(q)
+		name := QuotaName(q)
 		if c.isOwnQuota(q) {
 			continue
 		}
@@ -132,14 +132,14 @@ func (c *accessCopy) exemptSelf(ctx context.Context, copied archive.Quota, prese
 		return nil
 	}
 	own := archive.Quota{Entity: quota.Entity{clientEntity: &c.ClientID}, Key: copied.Key}
-	own.Value = cmp.Or(present[quotaName(own)], noLimit)
+	own.Value = cmp.Or(present[QuotaName(own)], noLimit)
 	if c.Login != "" {
 		user = &c.Login
 	}
 	if hasUser {
 		own.Entity[userEntity] = user
 	}
-	name := quotaName(own)
+	name := QuotaName(own)
 	if _, has := present[name]; has {
 		return nil
 	}
@@ -153,7 +153,7 @@ func (c *accessCopy) exemptSelf(ctx context.Context, copied archive.Quota, prese
 
 func (c *accessCopy) removeQuotas(ctx context.Context, present []archive.Quota, wanted map[string]float64) error {
 	for _, q := range present {
-		name := quotaName(q)
+		name := QuotaName(q)
 		if _, stays := wanted[name]; stays || c.isOwnQuota(q) {
 			continue
 		}

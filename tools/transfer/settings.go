@@ -39,6 +39,11 @@ func ReadSettings(ctx context.Context, cl *kgo.Client, topics []string) map[stri
 	return readSettings(ctx, cl, kmsg.ConfigResourceTypeTopic, topics)
 }
 
+// ReadGroupSettings returns an entry for each group, also for one that does not exist.
+func ReadGroupSettings(ctx context.Context, cl *kgo.Client, groups []string) map[string]Settings {
+	return readSettings(ctx, cl, kmsg.ConfigResourceTypeGroupConfig, groups)
+}
+
 func readSettings(ctx context.Context, cl *kgo.Client, kind kmsg.ConfigResourceType, names []string) map[string]Settings {
 	all := make(map[string]Settings, len(names))
 	var lastTuning map[string]string

@@ -132,9 +132,9 @@ func alterUser(ctx context.Context, cl *kgo.Client, set, remove []archive.Creden
 	return nil
 }
 
-// usersOf returns the credentials of a cluster, with their keys if this client gets them. It does not try what the authorizer
+// Users returns the credentials of a cluster, with their keys if this client gets them. It does not try what the authorizer
 // would refuse, because each refusal is a line in the audit log.
-func usersOf(ctx context.Context, cl *kgo.Client) (map[string][]archive.Credential, error) {
+func Users(ctx context.Context, cl *kgo.Client) (map[string][]archive.Credential, error) {
 	const needed = 1<<kmsg.ACLOperationAlter | 1<<kmsg.ACLOperationClusterAction
 	if allowed, err := admin.ClusterOperations(ctx, cl); err == nil && allowed&needed == needed {
 		all, err := askUsers(ctx, cl, true)
@@ -147,14 +147,14 @@ func usersOf(ctx context.Context, cl *kgo.Client) (map[string][]archive.Credenti
 }
 
 func (c *accessCopy) copyUsers(ctx context.Context) (failed error) {
-	wanted, err := usersOf(ctx, c.source)
+	wanted, err := Users(ctx, c.source)
 	if err != nil {
 		return c.unread("SCRAM users", "DESCRIBE", err)
 	}
 	if len(wanted) == 0 { // its users may be kept elsewhere, which is no reason to remove any
 		return nil
 	}
-	present, err := usersOf(ctx, c.destination)
+	present, err := Users(ctx, c.destination)
 	if err != nil {
 		return fmt.Errorf("the destination's users: %w", err)
 	}

@@ -20,7 +20,7 @@ func Ineffective(ctx context.Context, cl *kgo.Client, who string) string {
 	if strings.HasPrefix(who, principal.User+":") {
 		return ""
 	}
-	return ineffective(brokerSettings(ctx, cl), who)
+	return ineffective(BrokerSettings(ctx, cl), who)
 }
 
 // ineffective is Ineffective for brokers with the settings v.
@@ -38,8 +38,8 @@ func ineffective(v map[string]string, who string) string {
 
 const kafkasClasses = "org.apache.kafka."
 
-// brokerSettings returns the configuration of one broker, or nothing after an error.
-func brokerSettings(ctx context.Context, cl *kgo.Client) map[string]string {
+// BrokerSettings returns the configuration of one broker, or nothing after an error.
+func BrokerSettings(ctx context.Context, cl *kgo.Client) map[string]string {
 	cluster, err := admin.Metadata(ctx, cl, []string{})
 	if err != nil || len(cluster.Brokers) == 0 {
 		return nil

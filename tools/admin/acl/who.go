@@ -44,7 +44,7 @@ func Who(ctx context.Context, cl *kgo.Client, r Resource) (out []Access, warning
 	if err != nil {
 		return nil, nil, err
 	}
-	settings, byPrincipal := brokerSettings(ctx, cl), map[string][]Entry{}
+	settings, byPrincipal := BrokerSettings(ctx, cl), map[string][]Entry{}
 	for _, e := range entries {
 		if warning := ineffective(settings, e.Principal); warning != "" {
 			warnings = append(warnings, warning)

@@ -107,19 +107,27 @@ func (c *Creation) Run(ctx context.Context, cl *kgo.Client, g *Group) (*Created,
 	return out, nil
 }
 
+// Defaults are the settings that a new queue gets unless the user chooses other values.
+var Defaults = map[string]string{
+	prop.ShareIsolationLevel.Name():                   "read_committed",
+	prop.ShareAutoOffsetReset.Name():                  "earliest", // for a topic that is created again, or subscribed later
+	prop.ErrorsDeadletterqueueCopyRecordEnable.Name(): "true",     // only with a dead-letter topic
+	prop.GregorShareOrder.Name():                      "none",     // not on Apache Kafka
+}
+
 // addDefaults adds the settings for which a queue needs other defaults than Kafka's.
 func (c *Creation) addDefaults(g *Group, own map[string]string) {
-	unlessSet := func(key, value string) {
+	unlessSet := func(key string) {
 		if own[key] == "" && c.Set[key] == "" {
-			c.Set[key] = value
+			c.Set[key] = Defaults[key]
 		}
 	}
 	if !g.exists {
-		unlessSet(prop.ShareIsolationLevel.Name(), "read_committed")
-		unlessSet(prop.ShareAutoOffsetReset.Name(), "earliest") // for a topic that is created again, or subscribed later
+		unlessSet(prop.ShareIsolationLevel.Name())
+		unlessSet(prop.ShareAutoOffsetReset.Name())
 	}
 	if c.Set[prop.ErrorsDeadletterqueueTopicName.Name()] != "" {
-		unlessSet(prop.ErrorsDeadletterqueueCopyRecordEnable.Name(), "true")
+		unlessSet(prop.ErrorsDeadletterqueueCopyRecordEnable.Name())
 	}
 }
 
@@ -130,10 +138,10 @@ func (c *Creation) addDispatch(ctx context.Context, g *Group, own map[string]str
 	if own[key] != "" || c.Set[key] != "" {
 		return nil
 	}
-	err := config.Validate(ctx, g.coordinator, g.resource(), map[string]string{key: "none"})
+	err := config.Validate(ctx, g.coordinator, g.resource(), map[string]string{key: Defaults[key]})
 	switch {
 	case err == nil:
-		c.Set[key] = "none"
+		c.Set[key] = Defaults[key]
 	case errors.Is(err, kerr.InvalidConfig):
 	case g.exists && errors.Is(err, kerr.GroupAuthorizationFailed): // starting new partitions needs no AlterConfigs
 	default:
