@@ -13,7 +13,7 @@ import (
 
 // withoutChanges has the commands that only read, and those that run a server.
 var withoutChanges = strings.Split("acl list,acl who,audit verify,audit verify-topic,backup list,backup status,backup verify,chaos,run,check,cluster brokers,cluster features,cluster wait,config show,console,"+
-	"doctor,dump,group describe,group list,logdir list,mirror status,quota list,random-uuid,schema check,schema get,schema list,schema verify,server,share describe,share jobs,share list,"+
+	"doctor,dump,export,group describe,group list,logdir list,mirror status,quota list,random-uuid,schema check,schema get,schema list,schema verify,server,share describe,share jobs,share list,"+
 	"top,topic describe,topic list,txn describe,txn list,user list,version", ",")
 
 // conduct is what a command does without --dry-run and --execute. It must never change, because scripts rely on it.
@@ -68,6 +68,7 @@ var changes = []change{
 	{asks, "user delete ann"},
 	{acts, "quota set --user ann producer_byte_rate=1MB"},
 	{acts, "quota unset --user ann"},
+	{previews, "apply $DIR/cluster.yaml"},
 	{acts, "schema register s $DIR/s.avsc"},
 	{asks, "schema compatibility s --set FULL"},
 	{asks, "schema delete s"},

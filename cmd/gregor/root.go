@@ -24,10 +24,11 @@ const (
 	dataCommands     = "Topics and consumers:"
 	clusterCommands  = "Operate a cluster:"
 	securityCommands = "Security and quotas:"
+	fileCommands     = "Configuration as code:"
 	recoveryCommands = "Backup and migration:"
 )
 
-var clientGroups = []string{dataCommands, clusterCommands, securityCommands, recoveryCommands}
+var clientGroups = []string{dataCommands, clusterCommands, securityCommands, fileCommands, recoveryCommands}
 
 // isClient reports whether a command is a client of a cluster. Its context ends at SIGINT and SIGTERM.
 func isClient(cmd *cobra.Command) bool {
@@ -80,6 +81,7 @@ to 9094, and their metrics are on the next three ports.`,
 	add(clusterCommands, cli.DoctorCommand(), cli.TopCommand(), console.Command(), cli.ClusterCommand(),
 		offline.WithRecover(cli.QuorumCommand()), cli.ConfigCommand(), cli.LogDirCommand(), bench.Command())
 	add(securityCommands, cli.ACLCommand(), cli.UserCommand(), cli.QuotaCommand())
+	add(fileCommands, cli.ApplyCommand(), cli.ExportCommand())
 	add(recoveryCommands, cli.BackupCommand(), cli.RestoreCommand(), cli.MirrorCommand())
 	add("Test an application:", runcmd.Command(version), chaoscmd.Command())
 	add("Inspect files:", offline.DumpCommand(), offline.CheckCommand(), offline.AuditCommand())

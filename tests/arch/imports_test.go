@@ -49,6 +49,7 @@ var allowed = []struct {
 	{"tools/console", []string{"tools/console", "tools/admin", "tools/transfer/mirror", "tools/cli", "tools/human", "controller/audit", "controller/balance", "protocol"}, "the console is a client, because a call of the server would bypass the authorizer"},
 	{"tools/transfer/archive", []string{"storage", "protocol/ids", "protocol/invariant", "protocol/batch"}, "the format of a backup handles batches and offsets, not requests"},
 	{"tools/transfer", []string{"tools/transfer", "tools/admin", "tools/human", "controller", "storage", "protocol"}, "engines do not know their commands"},
+	{"tools/apply", []string{"tools/apply", "tools/admin", "tools/transfer", "tools/human", "controller/authz", "protocol"}, "it is a client, and does not know its commands"},
 	{"tools/chaos", []string{"gregortest", "tools/chaos", "tools/admin", "tools/transfer", "tools/human", "protocol"}, "it sees the cluster only as a test and a client do"},
 	{"tools", []string{".", "tools", "broker", "controller", "groupcoord", "sharegroup", "storage", "protocol"}, "the tools are above the server"},
 	{"cmd", []string{"tools", "protocol/login", "storage/objects/cloud"}, "cmd only assembles the program"},
@@ -147,7 +148,7 @@ func TestClientsDoNotImportTheServer(t *testing.T) {
 // Three faces call each operation, and each has flags and output of its own.
 func TestOperationsHaveNoFlagsAndDoNotPrint(t *testing.T) {
 	for _, s := range load(t) {
-		isOperation := under(s.pkg, "tools/admin") || under(s.pkg, "tools/transfer") || under(s.pkg, "tools/chaos")
+		isOperation := under(s.pkg, "tools/admin") || under(s.pkg, "tools/transfer") || under(s.pkg, "tools/chaos") || under(s.pkg, "tools/apply")
 		if s.test || !isOperation {
 			continue
 		}

@@ -149,6 +149,7 @@ func (s *suite) all() {
 	s.replication()
 	s.rolls()
 	s.mirrors()
+	s.apply()
 	s.networks()
 	s.login()
 	s.dirs()

@@ -198,3 +198,23 @@ func TestRunWithoutACommandEndsWithItsParent(t *testing.T) {
 	rig.Must(t, syscall.Kill(s.pid("parent"), syscall.SIGKILL))
 	rig.Until(t, "the end of gregor and its files", func() bool { return !isRunning(gregor) && !s.hasFiles() })
 }
+
+func TestRunAppliesTheFileOfProduction(t *testing.T) {
+	t.Parallel()
+	file := t.TempDir() + "/cluster.yaml"
+	rig.Must(t, os.WriteFile(file, []byte(`
+topics: [{name: orders, replicas: 3, config: {min.insync.replicas: 2, remote.storage.enable: true}}]
+queues: [{name: packers, topics: [orders]}]
+users: [{name: shop, passwordFile: only-in-production}]
+acls: [{principal: "User:shop", operations: [write], topic: orders}]`), 0o600))
+	for flags, want := range map[string]string{
+		`-- sh -c 'echo job | "$0" produce orders && "$0" export' "$0"`:             "name: packers",
+		`--tls --user admin:a --user shop:b -- "$0" export`:                         "User:shop",
+		`<<END` + "\n" + `{"op":"leader","topic":"orders","partition":0}` + "\nEND": `{"node":1}`,
+	} {
+		out, err := exec.Command("sh", "-c", `"$0" run --apply "$1" `+flags, rig.Binary(t), file).CombinedOutput()
+		if err != nil || !strings.Contains(string(out), want) {
+			t.Errorf("%s: %v\n%s", flags, err, out)
+		}
+	}
+}

@@ -35,6 +35,8 @@ import (
 	"github.com/gregorbroker/gregor/tools/admin/topic"
 	"github.com/gregorbroker/gregor/tools/admin/txn"
 	"github.com/gregorbroker/gregor/tools/admin/user"
+	"github.com/gregorbroker/gregor/tools/apply/plan"
+	"github.com/gregorbroker/gregor/tools/apply/spec"
 	"github.com/gregorbroker/gregor/tools/chaos/judge"
 	"github.com/gregorbroker/gregor/tools/cli"
 	"github.com/gregorbroker/gregor/tools/cli/bench"
@@ -115,6 +117,7 @@ var jsonTypes = map[string]any{
 	"schema compatibility": schema.Compatibility{}, "schema verify": schema.Unreadable{},
 	"share skip": share.MovedJob{}, "share retry": share.MovedJob{},
 	"mirror run": mirror.Planned{}, "mirror status": mirror.TopicStatus{}, "mirror promote": mirror.End{}, "mirror demote": mirror.Demoted{},
+	"apply": plan.Change{}, "export": spec.File{},
 	"chaos":                judge.Report{},
 	"topic list --deleted": topic.Deleted{},
 	"cluster drain":        moves.Entry{}, "cluster moves": clusteradmin.Move{},

@@ -80,6 +80,7 @@ func exitCodesTopic() *cobra.Command {
   1  failure; a node cannot start or continue, or got a second signal;
      check, dump, doctor or audit has found a problem
   2  invalid command line; check could not be completed
+  3  apply --check has found a difference
 Kafka's scripts exit with 1 for an invalid command line too, as in Kafka.`,
 		Example: "  gregor doctor -b broker:9092 || echo 'the cluster has a problem'",
 	}

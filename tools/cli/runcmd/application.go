@@ -35,10 +35,10 @@ func dieOfInterrupt() {
 // runApplication runs the command beside a new cluster. The cluster outlives all its processes, so that they can
 // close their clients.
 func runApplication(
-	ctx context.Context, o cluster.Options, args []string, guard *child.Guard, signals <-chan os.Signal,
+	ctx context.Context, o setup, args []string, guard *child.Guard, signals <-chan os.Signal,
 ) (_ ending, err error) {
 	starting, stop := untilSignal(ctx, signals, true)
-	c, err := cluster.Start(starting, o)
+	c, err := o.start(starting)
 	if err == nil {
 		defer func() { err = errors.Join(err, c.Close()) }()
 	}

@@ -1,6 +1,7 @@
 // Package runcmd is gregor run: a temporary cluster for the tests of an application in any language.
 //
 //	command       the flags
+//	apply         starts the cluster, and applies the files of --apply
 //	application   runs a command beside the cluster
 //	serve         without a command: reads requests, and writes answers
 //	requests      the protocol, which docs/guide/testing.md promises and the packages of testkits/ speak
@@ -34,6 +35,7 @@ type flags struct {
 	version                  string
 	nodes                    int
 	topics, users, overrides []string
+	files                    []string
 	tls                      bool
 	listen, logLevel         string
 }
@@ -52,6 +54,9 @@ Only a kill of the whole process tree leaves gregor-run-* in the temporary folde
 daemons such as Gradle's go on running. Under nohup, gregor outlives its parent.
 The exit code is 127 if the command is not found, and 126 if it cannot be started.
 
+--apply caps replicas and min.insync.replicas at --nodes, and turns tiered storage off unless the nodes have a store.
+It takes the users from --user, and not from the file. ACLs apply only with --user; the first is then a super user.
+
 Without a command, it prints the addresses as one line of JSON, and answers requests such as
 {"op":"kill","node":1} until its standard input is closed. docs/guide/testing.md lists them.
 The first line has the fields bootstrapServers and schemaRegistryUrl, and with --tls also caFile.
@@ -59,6 +64,7 @@ Each request gets one line, in order, such as {} or {"error":"..."}. A wait fail
 The cluster also ends with the parent process, or at SIGTERM. The standard error is closed when the
 data is deleted. Later versions only add requests and fields, but may reword errors.`,
 		Example: `  gregor run -- pytest
+  gregor run --apply cluster.yaml -- pytest
   gregor run --nodes 3 --topic orders:6 -- ./gradlew test`,
 		Args: cobra.ArbitraryArgs,
 		RunE: f.run,
@@ -67,6 +73,7 @@ data is deleted. Later versions only add requests and fields, but may reword err
 	fl.SetInterspersed(false)
 	fl.IntVar(&f.nodes, "nodes", 1, "number of nodes; it takes three to survive a failure; topics have up to three replicas")
 	fl.StringArrayVar(&f.topics, "topic", nil, "`name[:partitions]` of a topic to create; may be given several times")
+	fl.StringArrayVar(&f.files, "apply", nil, "`file` or folder of gregor apply to start with; may be given several times")
 	fl.StringArrayVar(&f.users, "user", nil,
 		"`name:password` for SCRAM; all clients must then log in; may be given several times")
 	fl.BoolVar(&f.tls, "tls", false, "use TLS; KAFKA_SSL_CA_LOCATION names the PEM file that clients must trust")
@@ -77,8 +84,9 @@ data is deleted. Later versions only add requests and fields, but may reword err
 	return cmd
 }
 
-func (f *flags) options() (cluster.Options, error) {
-	o := cluster.Options{Nodes: f.nodes, TLS: f.tls, Listen: f.listen, Version: f.version,
+func (f *flags) options() (setup, error) {
+	var o setup
+	o.Options = cluster.Options{Nodes: f.nodes, TLS: f.tls, Listen: f.listen, Version: f.version,
 		SchemaRegistry: true, KeepsOldRecords: true, Properties: map[string]string{}}
 	if f.nodes < 1 || f.nodes > maxNodes {
 		return o, human.Usage("--nodes %d: give 1 to %d", f.nodes, maxNodes)
@@ -101,7 +109,8 @@ func (f *flags) options() (cluster.Options, error) {
 	if err := properties.Override(o.Properties, f.overrides); err != nil {
 		return o, human.AsUsage(err)
 	}
-	return o, nil
+	err := o.load(f.files)
+	return o, err
 }
 
 func (f *flags) run(cmd *cobra.Command, args []string) error {

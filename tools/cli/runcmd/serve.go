@@ -31,7 +31,7 @@ type session struct {
 type link struct{ node, peer int }
 
 // serve leaves Ctrl+C to the program that has started gregor, because that one may need the cluster to shut down.
-func serve(cmd *cobra.Command, o cluster.Options, signals <-chan os.Signal) error {
+func serve(cmd *cobra.Command, o setup, signals <-chan os.Signal) error {
 	ctx, stop := untilSignal(cmd.Context(), signals, term.IsTerminal(int(os.Stdin.Fd())))
 	defer stop()
 	r := newRelay(ctx)
@@ -39,7 +39,7 @@ func serve(cmd *cobra.Command, o cluster.Options, signals <-chan os.Signal) erro
 	if timeout := prop.GregorFailureTimeoutMs.Name(); o.Nodes > 1 && o.Properties[timeout] == "" {
 		o.Properties[timeout] = "2000" // a test waits this long after a cut
 	}
-	c, err := cluster.Start(ctx, o)
+	c, err := o.start(ctx)
 	if err != nil {
 		return err
 	}

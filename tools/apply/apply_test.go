@@ -1,0 +1,223 @@
+package apply_test
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/protocol/conn"
+	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tools/admin/dial"
+	"github.com/gregorbroker/gregor/tools/admin/share"
+	"github.com/gregorbroker/gregor/tools/apply"
+	"github.com/gregorbroker/gregor/tools/apply/spec"
+	"github.com/gregorbroker/gregor/tools/cli"
+	"github.com/gregorbroker/gregor/tools/cli/child"
+)
+
+func TestMain(m *testing.M) { rig.Main(m) }
+
+// site is a secured cluster and a folder. The user admin is a super user, and ci has no rights at first.
+type site struct {
+	*rig.Rig
+	dir string
+}
+
+func start(t *testing.T, nodes int) site {
+	users := []rig.User{{Name: "admin", Password: "admin", Super: true}, {Name: "ci", Password: "ci"}}
+	return site{rig.Start(t, rig.Options{Nodes: nodes, Users: users}, kgo.SASL(rig.Scram512("admin", "admin"))), t.TempDir()}
+}
+
+func save(t testing.TB, dir, name, text string) string {
+	path := filepath.Join(dir, name)
+	rig.Must(t, os.MkdirAll(filepath.Dir(path), 0o700))
+	rig.Must(t, os.WriteFile(path, []byte(text), 0o600))
+	return path
+}
+
+func (s site) as(user, password string) dial.Connection {
+	security := &conn.Security{Login: rig.ScramLogin(user, password).LogIn}
+	return dial.Connection{Brokers: s.Addrs(), Dialer: &conn.Dialer{Timeout: time.Minute, Connect: s.Dial, Security: security}}
+}
+
+func (s site) apply(user, text string, flags ...string) (string, error) {
+	return rig.CommandWith(s.T, s.as(user, user), cli.ApplyCommand(), append(flags, save(s.T, s.dir, "f.yaml", text))...)
+}
+
+// expect applies a file, and looks for a text in the output and the error.
+func (s site) expect(want, user, text string, flags ...string) {
+	s.T.Helper()
+	got := fmt.Sprint(s.apply(user, text, flags...))
+	if !strings.Contains(got, want) || strings.Contains(got, "secret") {
+		s.T.Fatalf("got %s\nwant %q, and no password", got, want)
+	}
+}
+
+func (s site) export() string {
+	text, err := rig.CommandWith(s.T, s.as("admin", "admin"), cli.ExportCommand())
+	s.Must(err)
+	return text
+}
+
+// onRequest is a hook of a client. It skips the requests that set up a connection.
+type onRequest func()
+
+func (f onRequest) OnBrokerWrite(_ kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, _ error) {
+	if k := kmsg.Key(key); k != kmsg.ApiVersions && k != kmsg.SASLHandshake && k != kmsg.SASLAuthenticate {
+		f()
+	}
+}
+
+func TestNothingChangesUnlessAllIsValid(t *testing.T) {
+	s := start(t, 1)
+	s.expect("Applied", "admin", `acls:
+- {principal: User:ci, operations: all, topic: good}
+- {principal: User:ci, operations: [describe, describe-configs], cluster: true}
+- {principal: User:ci, operations: describe, topic: other}
+quotas: [{user: old, config: {request_percentage: 1}}]`, "--execute")
+	before := s.export()
+	const good = "topics:\n- name: good\n"
+	s.expect("f.yaml:3: topic bad: INVALID_REPLICATION_FACTOR", "admin", good+"- {name: bad, replicas: 2}", "--execute")
+	s.expect("f.yaml:3: share group q", "admin", good+"queues: [{name: q, topics: good, config: {share.delivery.count.limit: 99}}]", "--execute")
+	s.expect("CLUSTER_AUTHORIZATION_FAILED", "ci", good+"acls: [{principal: User:a, operations: read, topic: good}]", "--execute")
+	s.expect("CLUSTER_AUTHORIZATION_FAILED", "ci", good+"quotas: []", "--execute", "--prune=quotas", "--scope=old")
+	s.expect("f.yaml:3: topic other: TOPIC_AUTHORIZATION_FAILED", "ci", good+"- name: other", "--execute")
+	s.expect("declares nothing", "ci", "")
+	s.expect("Planned 2 changes", "ci", good+"- name: other")
+	s.expect("--prune and --scope together", "admin", good, "--prune=acls", "--scope=")
+	s.expect("write users, acls", "admin", good, "--prune=topics", "--scope=*")
+	_, err := s.apply("ci", good, "--check")
+	if drift, _ := errors.AsType[child.StatusError](err); drift.Status != 3 {
+		t.Errorf("--check returns %v", err)
+	}
+	if after := s.export(); after != before {
+		t.Errorf("the cluster has changed:\n%s", after)
+	}
+}
+
+func TestFailedGrantRevokesNothing(t *testing.T) {
+	s := start(t, 1)
+	s.expect("Applied", "admin", "acls: [{principal: User:old, operations: read, topic: t}]", "--execute")
+	r := s.pruningRun(s.Client)
+	p, err := r.Plan(s.Ctx, s.load("{users: [], quotas: [], acls: [{principal: User:new, operations: read, topic: t}]}"))
+	s.Must(err)
+	p.NewACLs[0].Name = "" // the controller rejects it
+	err = r.Execute(s.Ctx, p)
+	if after := s.export(); err == nil || !strings.Contains(after, "User:old") || !strings.Contains(after, "name: ci") {
+		t.Errorf("%v:\n%s", err, after)
+	}
+}
+
+// The user admin compares the stored keys. The user ci must try to log in, as on Apache Kafka.
+func TestPasswordFollowsItsFileUnlessItWasSetManually(t *testing.T) {
+	s := start(t, 1)
+	s.expect("Applied", "admin", "acls: [{principal: User:ci, operations: alter, cluster: true}]", "--execute")
+	for _, caller := range []string{"admin", "ci"} {
+		name := "app-of-" + caller
+		setManually := func(verb, password string) {
+			_, err := rig.CommandWith(t, s.as("admin", "admin"), cli.UserCommand(), verb, name, "--password-file", save(t, s.dir, "manual", password))
+			s.Must(err)
+		}
+		declare := func(password, wantOutput, wantValid string) {
+			t.Helper()
+			save(t, s.dir, "password", password)
+			s.expect(wantOutput, caller, "users: [{name: "+name+", passwordFile: password, keepManualPassword: true}]", "--execute")
+			nc, err := s.as(name, wantValid).Dialer.Dial(s.Ctx, s.Addr(1))
+			s.Must(err)
+			nc.Close()
+		}
+		setManually("create", "secret1")
+		declare("secret1", "manual -> file", "secret1")
+		declare("\ufeffsecret1\r\n", "No changes", "secret1")
+		declare("secret2", "Applied 1 change", "secret2")
+		setManually("set-password", "secret3")
+		declare("secret2", "keeps a password", "secret3")
+	}
+	save(t, s.dir, "password", "secret ")
+	s.expect("ends with a space", "admin", "users: [{name: a, passwordFile: password}]")
+	s.expect("Applied 2 changes", "ci", "users: [{name: ci, passwordFile: manual}, {name: z, passwordFile: manual}]", "--execute")
+	s.expect("f.yaml:1: passwordFile of a: ", "admin", "users: [{name: a, passwordFile: secret}]")
+	s.expect("f.yaml:1: passwordEnv of a: it is empty or not set", "admin", "users: [{name: a, passwordEnv: secret}]")
+}
+
+// A reassignment adds replicas for a while, and a broker that is down must not prevent a shorter retention.
+func TestSickClusterCanBeChanged(t *testing.T) {
+	s := start(t, 3)
+	s.CreateTopic("moving", nil, []int32{1})
+	s.CreateTopic("leaderless", nil, []int32{3})
+	s.Stop(3)
+	_, err := s.Admin.AlterPartitionAssignments(s.Ctx, kadm.AlterPartitionAssignmentsReq{"moving": {0: {3}}})
+	s.Must(err)
+	s.expect("Applied 1 change", "admin", "topics: [{name: moving, replicas: 1}, {name: leaderless, config: {retention.ms: 1h}}]", "--execute")
+}
+
+func TestQueueStartsWhereItIsDeclared(t *testing.T) {
+	s := start(t, 1)
+	s.CreateTopic("jobs", nil, []int32{1})
+	s.Must(s.Client.ProduceSync(s.Ctx, &kgo.Record{Topic: "jobs"}).FirstErr())
+	const file = "topics: [{name: jobs}]\nqueues: [{name: all, topics: jobs, from: earliest}, {name: new, topics: jobs}]"
+	s.expect("Applied 2 changes", "admin", file, "--execute")
+	for name, want := range map[string]int64{"all": 0, "new": 1} {
+		offsets := share.AskOffsets(s.Ctx, s.Client, name)[name]
+		s.Must(offsets.Err)
+		if got := offsets.Topics[0].Partitions[0].StartOffset; got != want {
+			t.Errorf("%s starts at %d, want %d", name, got, want)
+		}
+	}
+	_, err := s.Admin.DeleteTopic(s.Ctx, "jobs")
+	s.Must(err)
+	s.expect("No changes", "admin", s.export())
+	s.expect("Applied 3 changes", "admin", file, "--execute")
+}
+
+func TestFolderAsPeopleSaveIt(t *testing.T) {
+	dir := t.TempDir()
+	save(t, dir, "a.YML", "\ufefftopics:\r\n- name: a\r\n")
+	save(t, dir, "team/b.yaml", "\xff\xfe"+strings.Join(strings.Split("topics: [{name: b}]", ""), "\x00")+"\x00")
+	save(t, dir, "..data/a.yaml", "topics: [{name: a}]")
+	save(t, dir, "README.md", "text")
+	f, err := apply.Load([]string{dir})
+	if err != nil || len(f.Topics) != 2 {
+		t.Errorf("got %v, %v", f, err)
+	}
+	if _, err := apply.Load([]string{t.TempDir()}); err == nil {
+		t.Error("an empty folder is accepted")
+	}
+}
+
+func TestTenThousandTopicsTakeFewRequests(t *testing.T) {
+	s := start(t, 1)
+	f := &spec.File{}
+	for i := range 10_000 {
+		f.Topics = append(f.Topics, spec.Topic{Name: fmt.Sprint("t", i), Partitions: 1, Config: map[string]string{"retention.ms": "1d"}})
+	}
+	var requests atomic.Int32
+	r := apply.Run{Client: s.NewClient(kgo.WithHooks(onRequest(func() { requests.Add(1) })))}
+	planAndExecute := func(wantChanges int, maxRequests int32) {
+		t.Helper()
+		requests.Store(0)
+		p, err := r.Plan(s.Ctx, f)
+		s.Must(err)
+		t.Logf("%d changes, %d requests", len(p.Changes), requests.Load())
+		if len(p.Changes) != wantChanges || requests.Load() > maxRequests {
+			t.Errorf("want %d changes, and at most %d requests", wantChanges, maxRequests)
+		}
+		s.Must(r.Execute(s.Ctx, p))
+		s.Must(s.WaitInSync(s.Ctx))
+	}
+	planAndExecute(30_000, 15)
+	planAndExecute(0, 30)
+	for _, topic := range f.Topics {
+		topic.Config["retention.ms"] = "1h"
+	}
+	planAndExecute(10_000, 30)
+}

@@ -1,0 +1,243 @@
+package plan
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/controller/authz"
+	"github.com/gregorbroker/gregor/protocol/principal"
+	"github.com/gregorbroker/gregor/protocol/sasl"
+	"github.com/gregorbroker/gregor/tools/admin/acl"
+	"github.com/gregorbroker/gregor/tools/admin/quota"
+	"github.com/gregorbroker/gregor/tools/apply/spec"
+	"github.com/gregorbroker/gregor/tools/transfer"
+	"github.com/gregorbroker/gregor/tools/transfer/archive"
+)
+
+const (
+	userPrefix = principal.User + ":"
+	everybody  = userPrefix + "*"
+	// nodePrincipal is that of the nodes of gregor init and of the chart.
+	nodePrincipal = userPrefix + "node"
+)
+
+func allows(a archive.ACL) bool { return a.Permission == int8(kmsg.ACLPermissionTypeAllow) }
+
+func isOnCluster(a archive.ACL) bool { return a.Resource == int8(kmsg.ACLResourceTypeCluster) }
+
+// protectedPrincipals must guess the caller if it has a certificate or a token. Whoever prunes ACLs has ALTER on the cluster.
+func protectedPrincipals(present []archive.ACL, caller string) map[string]bool {
+	protected := transfer.VitalPrincipals(present)
+	protected[nodePrincipal] = true
+	protected[userPrefix+caller] = caller != ""
+	for _, a := range present {
+		administers := allows(a) && isOnCluster(a) && a.Operation == int8(kmsg.ACLOperationAlter)
+		mayBeCaller := caller == "" || a.Principal == everybody
+		if administers && mayBeCaller {
+			protected[a.Principal] = true
+		}
+	}
+	return protected
+}
+
+func (p *planner) planUsers() {
+	declared := map[string]bool{}
+	for _, u := range p.file.Users {
+		declared[u.Name] = true
+		p.planUser(u)
+	}
+	hasACL := map[string]bool{}
+	for _, a := range p.state.ACLs {
+		hasACL[a.Principal] = true
+	}
+	for _, name := range slices.Sorted(maps.Keys(p.state.Users)) {
+		// Brokers do not reveal their super users, which need no ACL.
+		mayBeNode := p.state.NodesMayUseScram && !hasACL[userPrefix+name]
+		switch {
+		case declared[name] || !p.prunes(Users, name):
+		case p.protected[userPrefix+name] || mayBeNode:
+			p.warnOfKept("user "+name, "gregor user delete")
+		default:
+			p.RemovedUsers = append(p.RemovedUsers, name)
+			p.show(Change{Action: Remove, Kind: "user", Name: name})
+		}
+	}
+}
+
+func (p *planner) warnOfKept(what, command string) {
+	p.warn("the " + what + " is not pruned, because the nodes or this command may need it: declare it, or use '" + command + "'")
+}
+
+func (p *planner) planUser(u spec.User) {
+	present, exists := p.state.Users[u.Name]
+	mechanisms := u.Mechanisms
+	if mechanisms == nil && u.Password != "" {
+		mechanisms = spec.Mechanisms
+	}
+	iterations := map[string]int32{}
+	for _, m := range mechanisms {
+		iterations[m] = sasl.MinIterations
+	}
+	maps.Copy(iterations, present.Iterations) // all of them, or the old password would still work
+	lacksCredential := !exists || len(iterations) > len(present.Iterations)
+	mayBeManual := present.Password == Unknown || present.Password == Different && present.IsManual
+	change := Change{Action: Alter, Kind: "user", Name: u.Name, Key: "password"}
+	switch {
+	case u.Password == "" && lacksCredential:
+		p.problems.Add(u.At, "the user %s needs a password: add passwordFile or passwordEnv", u.Name)
+		return
+	case u.Password == "", present.Password == Same && present.IsRotating:
+		return
+	case !exists:
+		p.checkUserName(u.At, u.Name)
+		change.Action, change.Key = Add, ""
+	case u.KeepManualPassword && mayBeManual:
+		p.warn(u.At.Sprintf("%s keeps a password that may have been set manually: set the declared one with 'gregor user set-password'", u.Name))
+		return
+	case present.Password == Unknown:
+		p.warn(u.At.Sprintf("the password of %s cannot be compared, so each run sets it: connect to a listener with SCRAM", u.Name))
+	case present.Password == Different:
+	case lacksCredential:
+		change.Key, change.New = "mechanisms", strings.Join(slices.Sorted(maps.Keys(iterations)), ",")
+	case u.KeepManualPassword && present.IsManual:
+		change.Key, change.Old, change.New = "password source", "manual", "file"
+	default:
+		return
+	}
+	if password := string(u.Password); strings.TrimSpace(password) != password {
+		p.warn(u.At.Sprintf("the password of %s begins or ends with a space: remove that, unless the clients send it too", u.Name))
+	}
+	p.show(change)
+	p.Passwords = append(p.Passwords, Password{u, iterations})
+}
+
+func (p *planner) checkUserName(at spec.Position, name string) {
+	if rest, hasPrefix := strings.CutPrefix(name, userPrefix); hasPrefix {
+		p.problems.Add(at, "only ACLs have the prefix %s: write %s", userPrefix, rest)
+	}
+}
+
+func (p *planner) planACLs() {
+	if p.state.LacksAuthorizer && len(p.file.ACLs) > 0 {
+		p.problems.Add(p.file.ACLs[0].At, "the cluster has no authorizer: set authorizer.class.name on its nodes, or remove the ACLs")
+		return
+	}
+	exists := map[archive.ACL]bool{}
+	for _, a := range p.state.ACLs {
+		exists[a] = true
+	}
+	var declared []archive.ACL
+	for _, entry := range p.file.ACLs {
+		for _, a := range entry.Bindings() {
+			declared = append(declared, a)
+			if !exists[a] {
+				p.checkACL(entry, a)
+				p.NewACLs = append(p.NewACLs, a)
+				p.show(Change{Action: Add, Kind: "acl", Name: transfer.ACLText(a)})
+			}
+		}
+	}
+	for _, a := range transfer.ACLsWithout(p.state.ACLs, declared) {
+		owner := a.Name // the team of a resource decides who may use it
+		if isOnCluster(a) {
+			owner = ""
+		}
+		switch {
+		case !p.prunes(ACLs, owner):
+		case allows(a) && p.protected[a.Principal]:
+			p.warnOfKept("ACL "+transfer.ACLText(a), "gregor acl remove")
+		default:
+			p.RemovedACLs = append(p.RemovedACLs, a)
+			p.show(Change{Action: Remove, Kind: "acl", Name: transfer.ACLText(a)})
+		}
+	}
+}
+
+// checkACL replaces the validation that CreateAcls lacks.
+func (p *planner) checkACL(entry spec.ACL, a archive.ACL) {
+	operation := kmsg.ACLOperation(a.Operation)
+	isSpecific := operation != kmsg.ACLOperationAll && operation <= kmsg.ACLOperationDescribeTokens
+	isWrongOperation := isSpecific && !slices.Contains(acl.OperationsOn(kmsg.ACLResourceType(a.Resource)), operation)
+	isWildcard := a.Name == "*" && !entry.Prefixed
+	switch {
+	case a.Host != "*" && !authz.ParseHosts(a.Host).IsValid():
+		p.problems.Add(entry.At.Of("host"), "the host %s matches no client: write an IP address or a range", a.Host)
+	case p.locksOut(a):
+		p.problems.Add(entry.At, "%s could lock out the nodes or this command: remove it, or use 'gregor acl deny'", transfer.ACLText(a))
+	case isWrongOperation:
+		p.warn(entry.At.Sprintf("%s has no effect: remove that operation", transfer.ACLText(a)))
+	case strings.Contains(a.Name, "*") && !isWildcard:
+		p.warn(entry.At.Sprintf(`the * in %s is no wildcard: write only the prefix, with "prefixed: true"`, a.Name))
+	case !strings.HasPrefix(a.Principal, userPrefix) && !principal.IsGroup(a.Principal):
+		p.warn(entry.At.Sprintf("%s may match nobody: begin it with exactly User: or Group:", a.Principal))
+	}
+}
+
+// locksOut reports whether a new ACL overrides a right on the cluster that a protected principal has.
+func (p *planner) locksOut(added archive.ACL) bool {
+	if allows(added) || !isOnCluster(added) {
+		return false
+	}
+	const all = int8(kmsg.ACLOperationAll)
+	return slices.ContainsFunc(p.state.ACLs, func(a archive.ACL) bool {
+		isNeeded := allows(a) && isOnCluster(a) && p.protected[a.Principal]
+		hitsPrincipal := added.Principal == everybody || added.Principal == a.Principal
+		hitsOperation := added.Operation == all || a.Operation == all || added.Operation == a.Operation
+		return isNeeded && hitsPrincipal && hitsOperation
+	})
+}
+
+func (p *planner) planQuotas() {
+	undeclared := map[string]archive.Quota{}
+	for _, q := range p.state.Quotas {
+		undeclared[transfer.QuotaName(q)] = q
+	}
+	for _, entry := range p.file.Quotas {
+		p.planQuota(entry, undeclared)
+	}
+	for _, name := range slices.Sorted(maps.Keys(undeclared)) {
+		q := undeclared[name]
+		user := q.Entity["user"]
+		owner := cmp.Or(user, q.Entity["client-id"], q.Entity["ip"], new(""))
+		switch {
+		case !p.prunes(Quotas, *owner):
+		case user != nil && p.protected[userPrefix+*user]: // it may be an exemption from a default quota
+			p.warnOfKept("quota "+name, "gregor quota unset")
+		default:
+			p.RemovedQuotas = append(p.RemovedQuotas, q)
+			p.show(Change{Action: Remove, Kind: "quota", Name: name, Old: limitOf(q)})
+		}
+	}
+}
+
+// planQuota deletes the entry's quotas from `undeclared`.
+func (p *planner) planQuota(entry spec.Quota, undeclared map[string]archive.Quota) {
+	change := QuotaChange{At: entry.At, Entity: entry.Entity()}
+	for _, key := range slices.Sorted(maps.Keys(entry.Config)) {
+		name := transfer.QuotaName(archive.Quota{Entity: change.Entity, Key: key})
+		old, exists := undeclared[name]
+		delete(undeclared, name)
+		wanted, err := change.Entity.Parse(key + "=" + entry.Config[key])
+		switch {
+		case err != nil:
+			p.problems.Add(entry.At.Of(key), "%v", err)
+		case !exists:
+			p.show(Change{Action: Add, Kind: "quota", Name: name, New: wanted.Limit()})
+		case old.Value != wanted.Value:
+			p.show(Change{Action: Alter, Kind: "quota", Name: name, Old: limitOf(old), New: wanted.Limit()})
+		default:
+			continue
+		}
+		change.Set = append(change.Set, wanted)
+	}
+	if len(change.Set) > 0 {
+		p.checkUserName(entry.At, *cmp.Or(entry.User, new("")))
+		p.Quotas = append(p.Quotas, change)
+	}
+}
+
+func limitOf(q archive.Quota) string { return (&quota.Quota{Key: q.Key, Value: q.Value}).Limit() }

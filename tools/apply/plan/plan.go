@@ -1,0 +1,205 @@
+// Package plan is the pure core of gregor apply and gregor export. It compares a file with the state of a cluster.
+//
+// A plan depends on nothing else, so a second run changes nothing, and an interrupted run can be repeated.
+// A plan has no way to delete a topic or a queue.
+package plan
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/gregorbroker/gregor/tools/admin/config"
+	"github.com/gregorbroker/gregor/tools/admin/quota"
+	"github.com/gregorbroker/gregor/tools/apply/spec"
+	"github.com/gregorbroker/gregor/tools/human"
+	"github.com/gregorbroker/gregor/tools/transfer"
+	"github.com/gregorbroker/gregor/tools/transfer/archive"
+)
+
+// State is the part of a cluster that a file concerns.
+type State struct {
+	Topics map[string]Topic
+	Queues map[string]Queue
+	Users  map[string]User
+	ACLs   []archive.ACL
+	Quotas []archive.Quota
+
+	LacksAuthorizer bool
+	// NodesMayUseScram is false if the nodes are known to authenticate in another way.
+	NodesMayUseScram bool
+}
+
+// Topic is an existing topic.
+type Topic struct {
+	Partitions, Replicas int
+	transfer.Settings
+}
+
+// Queue is a share group. It can have settings before it exists, and has no topics then.
+type Queue struct {
+	Topics []string
+	transfer.Settings
+}
+
+// User is an existing user.
+type User struct {
+	Iterations map[string]int32 // by mechanism
+	Password   Comparison
+	IsManual   bool // another tool has set the password
+	IsRotating bool // the user has a second password
+}
+
+// Comparison says how a stored password relates to the declared one. For several credentials, the highest value counts.
+type Comparison int
+
+// The results of a comparison.
+const (
+	Unknown Comparison = iota
+	Same
+	Different
+)
+
+// The kinds that can be pruned.
+const (
+	Users    = "users"
+	ACLs     = "acls"
+	Quotas   = "quotas"
+	Settings = "settings"
+)
+
+// Everything is the scope that also includes wildcards, default quotas and the ACLs of the cluster.
+const Everything = "*"
+
+// Options say what a plan may remove.
+type Options struct {
+	Prune  []string // kinds
+	Scope  []string // prefixes of names, or Everything
+	Caller string   // the user who applies the file; "" if it is not known
+}
+
+// prunes reports whether an undeclared thing is removed. The name is "" for a thing that belongs to no team.
+func (o Options) prunes(kind, name string) bool {
+	includes := func(prefix string) bool { return prefix == Everything || strings.HasPrefix(name, prefix) }
+	return slices.Contains(o.Prune, kind) && slices.ContainsFunc(o.Scope, includes)
+}
+
+// The actions of a Change.
+const Add, Alter, Remove = "add", "change", "remove"
+
+// Change is one line of a plan. Its JSON names must not change, because scripts use them.
+type Change struct {
+	Action         string `json:"action"`
+	Kind           string `json:"kind"` // topic, queue, user, acl or quota
+	Name           string `json:"name"`
+	Key            string `json:"key,omitempty"`
+	Old            string `json:"old,omitempty"`
+	New            string `json:"new,omitempty"`
+	DeletesRecords bool   `json:"deletesRecords,omitempty"`
+}
+
+// String returns a line of a diff.
+func (c Change) String() string {
+	sign := map[string]string{Add: "+", Alter: "~", Remove: "-"}[c.Action]
+	text := sign + " " + c.Kind + " " + c.Name
+	if c.Key != "" {
+		text += ": " + c.Key
+	}
+	if c.Action == Alter && c.Old != "" {
+		text += " " + c.Old + " -> " + c.New
+	} else if value := c.Old + c.New; value != "" {
+		text += " " + value
+	}
+	if c.DeletesRecords {
+		text += "  (CAN DELETE RECORDS)"
+	}
+	return human.Text(text)
+}
+
+// Plan lists the differences: Changes for the reader, and the other fields for the requests.
+type Plan struct {
+	Changes  []Change
+	Warnings []string
+
+	NewTopics, GrownTopics []spec.Topic
+	TopicEdits, QueueEdits []Edit
+	Queues                 []QueueChange
+	Passwords              []Password
+	RemovedUsers           []string
+	NewACLs, RemovedACLs   []archive.ACL
+	Quotas                 []QuotaChange
+	RemovedQuotas          []archive.Quota
+}
+
+// Edit changes the settings of a topic or a queue.
+type Edit struct {
+	At spec.Position
+	config.Edit
+}
+
+// QueueChange is a queue that differs. Topics lists only those that it must begin to read.
+type QueueChange struct {
+	spec.Queue
+	ExistingTopics []string // among Topics
+}
+
+// Password sets all credentials of a user.
+type Password struct {
+	spec.User
+	Iterations map[string]int32 // by mechanism
+}
+
+// QuotaChange sets limits of one entity.
+type QuotaChange struct {
+	At     spec.Position
+	Entity quota.Entity
+	Set    []quota.Quota
+}
+
+type planner struct {
+	Plan
+	Options
+	file     *spec.File
+	state    *State
+	problems spec.Problems
+	// protected contains the principals that the nodes or the caller may be.
+	protected map[string]bool
+}
+
+// Make returns the plan, or an error with one line for each entry that the cluster cannot follow.
+func Make(f *spec.File, s *State, o Options) (*Plan, error) {
+	if err := checkPruning(f, o); err != nil {
+		return nil, err
+	}
+	p := &planner{Options: o, file: f, state: s, protected: protectedPrincipals(s.ACLs, o.Caller)}
+	for _, name := range f.Empty {
+		p.warn(name + " declares nothing: restore its entries, or leave it out")
+	}
+	p.planTopics()
+	p.planQueues()
+	p.planUsers()
+	p.planACLs()
+	p.planQuotas()
+	if err := p.problems.Err(); err != nil {
+		return nil, err
+	}
+	return &p.Plan, nil
+}
+
+// checkPruning rejects what a failed template or a truncated file would produce.
+func checkPruning(f *spec.File, o Options) error {
+	isMissing := map[string]bool{Users: f.Users == nil, ACLs: f.ACLs == nil, Quotas: f.Quotas == nil}
+	for _, kind := range o.Prune {
+		if len(f.Empty) > 0 {
+			return fmt.Errorf("%s:1: the file is empty, so nothing is pruned: restore its entries, or leave it out", human.Text(f.Empty[0]))
+		}
+		if isMissing[kind] {
+			return fmt.Errorf(`no file has the section %s, so nothing is pruned: write "%[1]s: []" to remove all within the scope`, kind)
+		}
+	}
+	return nil
+}
+
+func (p *planner) show(c Change) { p.Changes = append(p.Changes, c) }
+
+func (p *planner) warn(text string) { p.Warnings = append(p.Warnings, text) }

@@ -1,0 +1,140 @@
+package plan
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/gregorbroker/gregor/tools/admin/quota"
+	"github.com/gregorbroker/gregor/tools/apply/spec"
+	"github.com/gregorbroker/gregor/tools/human"
+	"github.com/gregorbroker/gregor/tools/transfer"
+	"github.com/gregorbroker/gregor/tools/transfer/archive"
+)
+
+func parse(t *testing.T, text string) *spec.File {
+	t.Helper()
+	f, err := spec.Parse(spec.Source{Name: "f", Text: []byte(text)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return f
+}
+
+// outcome returns the diff or the error.
+func outcome(f *spec.File, s *State, o Options) string {
+	p, err := Make(f, s, o)
+	if err != nil {
+		return err.Error()
+	}
+	return human.Join(p.Changes, "\n")
+}
+
+// expect treats "…" at the end of `want` as the rest of a line.
+func expect(t *testing.T, name, got, want string) {
+	t.Helper()
+	start, isShortened := strings.CutSuffix(want, "…")
+	matchesStart := isShortened && strings.HasPrefix(got, start) && !strings.Contains(got, "\n")
+	if got != want && !matchesStart {
+		t.Errorf("%s:\n%s\nwant:\n%s", name, got, want)
+	}
+}
+
+func TestTopicsAndQueues(t *testing.T) {
+	with := func(key, value string) transfer.Settings {
+		return transfer.Settings{Own: map[string]string{key: value}, Inherited: map[string]string{"retention.ms": "604800000"}}
+	}
+	s := &State{
+		Topics: map[string]Topic{
+			"t":      {3, 2, with("leader.replication.throttled.replicas", "0:1")},
+			"ratio":  {1, 1, with("min.cleanable.dirty.ratio", "0.5")},
+			"kept":   {1, 1, with("retention.ms", "-1")},
+			"vendor": {1, 1, with("vendor.type", "x")},
+			"copy":   {1, 1, with("gregor.mirror.source", "a")},
+		},
+		Queues: map[string]Queue{"q": {[]string{"t"}, with("share.isolation.level", "read_uncommitted")}},
+	}
+	for _, c := range [][2]string{
+		{"topics: [{name: t}]", ""}, // inherited values, the throttle of a reassignment, and undeclared topics stay
+		{"topics: [{name: ratio, config: {min.cleanable.dirty.ratio: .50}}]", ""},
+		{"topics: [{name: vendor, config: {vendor.type: x}}]", ""},
+		{"topics: [{name: t, config: {min.insync.replicas: ' 2'}}]", "+ topic t: min.insync.replicas 2"},
+		{"topics: [{name: t, config: {retention.ms: 8d}}]", "+ topic t: retention.ms 691200000"},
+		{"topics: [{name: t, config: {retention.ms: 1d}}]", "+ topic t: retention.ms 86400000  (CAN DELETE RECORDS)"},
+		{"topics: [{name: kept}]", "- topic kept: retention.ms -1  (CAN DELETE RECORDS)"},
+		{"topics: [{name: new, config: {retention.ms: 1}}]", "+ topic new\n+ topic new: retention.ms 1"},
+		{"topics: [{name: t, partitions: 4}]", "~ topic t: partitions 3 -> 4"},
+		{"topics:\n- name: t\n  partitions: 2", "f:3: the topic t has 3 partitions, and cannot have fewer: write 3"},
+		{"topics: [{name: t, replicas: 3}]", "f:1: the replication factor of t is 2: write that, or first run 'gregor topic set-replicas t 3'"},
+		{"topics:\n- name: t\n  config:\n    retension.ms: 1", "f:4: a topic has no setting retension.ms: write retention.ms"},
+		{"topics: [{name: t, config: {retention.ms: 6m}}]", "f:1: retention.ms=6m: m could mean months…"},
+		{"topics: [{name: a.b}, {name: a_b}]", "f:1: the topic a_b collides with a.b…"},
+		{"topics: [{name: copy, partitions: 2}]", "f:1: a mirror or a restore manages…"},
+		{"queues: [{name: q, topics: t}]", "~ queue q: share.isolation.level read_uncommitted -> read_committed"},
+		{"queues: [{name: q, topics: t, config: {gregor.share.order.max.records: 2}}]", "f:1: gregor.share.order.block.enable and…"},
+		{"queues: [{name: q, topics: none}]", "f:1: there is no topic none…"},
+		{"queues: [{name: q, topics: t, config: {errors.deadletterqueue.topic.name: kept}}]", "f:1: kept is no dead-letter topic…"},
+	} {
+		expect(t, c[0], outcome(parse(t, c[0]), s, Options{Prune: []string{Settings}, Scope: []string{Everything}}), c[1])
+	}
+	f := parse(t, "topics: [{name: kept}]")
+	expect(t, "without pruning", outcome(f, s, Options{}), "")
+	expect(t, "another scope", outcome(f, s, Options{Prune: []string{Settings}, Scope: []string{"shop."}}), "")
+}
+
+func TestPruningOfAccess(t *testing.T) {
+	s := &State{Users: map[string]User{"broker": {}, "ci": {}, "node": {}, "root": {}, "shop.app": {}}}
+	for _, a := range parse(t, `acls:
+- {principal: User:broker, operations: cluster-action, cluster: true}
+- {principal: User:ci, operations: alter, cluster: true}
+- {principal: User:ci, operations: all, topic: shop.orders}
+- {principal: User:guest, operations: read, topic: shop., prefixed: true}
+- {principal: User:shop.app, operations: read, topic: bank.rates}`).ACLs {
+		s.ACLs = append(s.ACLs, a.Bindings()...)
+	}
+	for _, name := range []*string{nil, new("ci")} {
+		s.Quotas = append(s.Quotas, archive.Quota{Entity: quota.Entity{"user": name}, Key: quota.RequestTime, Value: 1})
+	}
+	const (
+		file     = "{topics: [{name: t}], users: [], acls: [], quotas: []}"
+		ofShop   = "- user shop.app\n- acl ALLOW User:guest READ on TOPIC shop. (prefix)"
+		ofOthers = "\n- acl ALLOW User:shop.app READ on TOPIC bank.rates\n- quota request_percentage of the default user 1%"
+	)
+	s.Topics = map[string]Topic{"t": {}}
+	prune := func(text, scope, caller string) string {
+		return outcome(parse(t, text), s, Options{[]string{Users, ACLs, Quotas}, []string{scope}, caller})
+	}
+	expect(t, "the grant of another team stays", prune(file, "shop.", "ci"), ofShop)
+	expect(t, "everything", prune(file, Everything, "ci"), "- user root\n"+ofShop+ofOthers)
+	expect(t, "a caller with a certificate", prune(file, Everything, ""), "- user root\n"+ofShop+ofOthers)
+	s.NodesMayUseScram = true
+	expect(t, "root may be the nodes", prune(file, Everything, "ci"), ofShop+ofOthers)
+	for _, empty := range []string{"", "# nothing", "{users: [], acls: [], quotas: []}"} {
+		expect(t, empty, prune(empty, Everything, "ci"), "f:1: the file is empty…")
+	}
+	expect(t, "a truncated file", prune("topics: [{name: t}]\nusers:", Everything, "ci"), "no file has the section users…")
+	deny := parse(t, "acls: [{principal: 'User:*', permission: deny, operations: all, cluster: true}]")
+	expect(t, "a lockout", outcome(deny, s, Options{}), "f:1: DENY User:* ALL on CLUSTER kafka-cluster could lock out…")
+}
+
+func TestPasswords(t *testing.T) {
+	const changed = "~ user u: password"
+	for name, c := range map[string]struct {
+		present          User
+		want, wantIfKept string
+	}{
+		"same":            {User{Password: Same}, "", ""},
+		"different":       {User{Password: Different}, changed, changed},
+		"manual":          {User{Password: Different, IsManual: true}, changed, ""},
+		"manual and same": {User{Password: Same, IsManual: true}, "", "~ user u: password source manual -> file"},
+		"rotating":        {User{Password: Same, IsManual: true, IsRotating: true}, "", ""},
+		"unknown":         {User{}, changed, ""},
+	} {
+		c.present.Iterations = map[string]int32{spec.Mechanisms[0]: 4096, spec.Mechanisms[1]: 4096}
+		s := &State{Users: map[string]User{"u": c.present}}
+		f := &spec.File{Users: []spec.User{{Name: "u", Password: "secret"}}}
+		expect(t, name, outcome(f, s, Options{}), c.want)
+		f.Users[0].KeepManualPassword = true
+		expect(t, name+", kept", outcome(f, s, Options{}), c.wantIfKept)
+	}
+	expect(t, "new", outcome(parse(t, "users: [{name: u}]"), &State{}, Options{}), "f:1: the user u needs a password…")
+}

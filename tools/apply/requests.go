@@ -1,0 +1,205 @@
+package apply
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/tools/admin"
+	"github.com/gregorbroker/gregor/tools/admin/config"
+	"github.com/gregorbroker/gregor/tools/admin/quota"
+	"github.com/gregorbroker/gregor/tools/admin/share"
+	"github.com/gregorbroker/gregor/tools/admin/topic"
+	"github.com/gregorbroker/gregor/tools/admin/user"
+	"github.com/gregorbroker/gregor/tools/apply/plan"
+	"github.com/gregorbroker/gregor/tools/apply/spec"
+	"github.com/gregorbroker/gregor/tools/transfer"
+)
+
+const (
+	// recordsPerRequest is half of the metadata records that a controller writes for one request.
+	recordsPerRequest = 5000
+	// assumedPartitions stands for the cluster's default, which a team may not be allowed to read.
+	assumedPartitions = 50
+)
+
+// sender sends the requests of a plan.
+type sender struct {
+	*Run
+	plan         *plan.Plan
+	validateOnly bool
+
+	problems  spec.Problems // the entries that the cluster has rejected
+	wasDenied bool          // in a dry run
+}
+
+// step sends one kind of change. It records the errors of single entries, and returns that of a whole request.
+type step func(context.Context) error
+
+// validatedSteps returns the steps that honour validateOnly.
+func (s *sender) validatedSteps() []step {
+	return []step{s.createTopics, s.growTopics, s.editSettings, s.startQueues, s.setQuotas}
+}
+
+func (s *sender) record(at spec.Position, err error) {
+	code, _ := errors.AsType[*kerr.Error](err)
+	isDenied := code == kerr.TopicAuthorizationFailed || code == kerr.GroupAuthorizationFailed || code == kerr.ClusterAuthorizationFailed
+	if isDenied && s.DryRun {
+		s.wasDenied = true
+	} else if err != nil {
+		s.problems.Add(at, "%v", err)
+	}
+}
+
+// batches splits a list into requests by the number of metadata records of each element.
+func batches[T any](list []T, records func(T) int) (out [][]T) {
+	sum := 0
+	for _, element := range list {
+		if out == nil || sum+records(element) > recordsPerRequest {
+			out = append(out, nil)
+			sum = 0
+		}
+		sum += records(element)
+		out[len(out)-1] = append(out[len(out)-1], element)
+	}
+	return out
+}
+
+func topicRecords(t spec.Topic) int {
+	return 1 + cmp.Or(t.Partitions, assumedPartitions) + len(t.Config)
+}
+
+func editRecords(e plan.Edit) int { return len(e.Set) + len(e.Remove) }
+
+func (s *sender) createTopics(ctx context.Context) error {
+	for _, some := range batches(s.plan.NewTopics, topicRecords) {
+		var specs []kmsg.CreateTopicsRequestTopic
+		for _, t := range some {
+			settings := map[string]*string{}
+			for key, value := range t.Config {
+				settings[key] = &value
+			}
+			specs = append(specs, topic.Spec(t.Name, int32(cmp.Or(t.Partitions, -1)), int16(cmp.Or(t.Replicas, -1)), settings))
+		}
+		responses, err := topic.CreateAll(ctx, s.Client, specs, topic.How{ValidateOnly: s.validateOnly})
+		if err != nil {
+			return during("create topics", err)
+		}
+		results := map[string]error{}
+		for _, r := range responses {
+			results[r.Topic] = admin.NewError(r.ErrorCode, r.ErrorMessage)
+		}
+		s.recordTopics(some, results)
+		if last := some[len(some)-1].Name; !s.validateOnly && results[last] == nil {
+			admin.AwaitTopic(ctx, s.Client, last)
+		}
+	}
+	return nil
+}
+
+func (s *sender) recordTopics(list []spec.Topic, results map[string]error) {
+	for _, t := range list {
+		s.record(t.At, during("topic "+t.Name, admin.ResultOf(results, t.Name)))
+	}
+}
+
+func (s *sender) growTopics(ctx context.Context) error {
+	for _, some := range batches(s.plan.GrownTopics, topicRecords) {
+		var counts []kmsg.CreatePartitionsRequestTopic
+		for _, t := range some {
+			counts = append(counts, kmsg.CreatePartitionsRequestTopic{Topic: t.Name, Count: int32(t.Partitions)})
+		}
+		results, err := topic.GrowAll(ctx, s.Client, counts, topic.How{ValidateOnly: s.validateOnly})
+		if err != nil {
+			return during("add partitions", err)
+		}
+		s.recordTopics(some, results)
+	}
+	return nil
+}
+
+func (s *sender) editSettings(ctx context.Context) error {
+	ofQueues := s.plan.QueueEdits
+	if s.validateOnly { // startQueues validates new values, and names the broker's limit
+		ofQueues = slices.DeleteFunc(slices.Clone(ofQueues), func(e plan.Edit) bool { return len(e.Remove) == 0 })
+	}
+	for _, some := range slices.Concat(batches(s.plan.TopicEdits, editRecords), batches(ofQueues, editRecords)) {
+		var edits []config.Edit
+		for _, e := range some {
+			edits = append(edits, e.Edit)
+		}
+		responses, err := config.AlterAll(ctx, s.Client, edits, s.validateOnly)
+		if err != nil {
+			return during("change settings", err)
+		}
+		results := map[string]error{}
+		for _, r := range responses {
+			results[r.ResourceName] = admin.NewError(r.ErrorCode, r.ErrorMessage)
+		}
+		for _, e := range some {
+			s.record(e.At, during("the settings of "+e.Name, admin.ResultOf(results, e.Name)))
+		}
+	}
+	return nil
+}
+
+func (s *sender) startQueues(ctx context.Context) error {
+	for _, q := range s.plan.Queues {
+		c := share.Creation{Topics: q.Topics, Set: maps.Clone(q.Config), DryRun: s.validateOnly,
+			From: admin.Position{Earliest: q.From == "earliest"}, IsFromDefault: q.From == ""}
+		if s.validateOnly {
+			c.Topics = q.ExistingTopics
+		} else if len(c.Topics) == 0 {
+			continue
+		}
+		_, err := share.Named(c.Run)(ctx, s.Client, q.Name)
+		s.record(q.At, err)
+	}
+	return ctx.Err()
+}
+
+func (s *sender) setQuotas(ctx context.Context) error {
+	for _, q := range s.plan.Quotas {
+		err := during("set a quota", quota.Alter(ctx, s.Client, q.Entity, q.Set, nil, s.validateOnly))
+		if _, isResponse := errors.AsType[*kerr.Error](err); err != nil && !isResponse {
+			return err
+		}
+		s.record(q.At, err)
+	}
+	return nil
+}
+
+func (s *sender) addACLs(ctx context.Context) error {
+	if len(s.plan.NewACLs) == 0 {
+		return nil
+	}
+	_, err := transfer.AddACLs(ctx, s.Client, s.plan.NewACLs, true)
+	return during("add ACLs", err)
+}
+
+func (s *sender) removeUsers(ctx context.Context) error {
+	for some := range slices.Chunk(s.plan.RemovedUsers, usersPerRequest) {
+		if _, err := user.Delete(ctx, s.Client, some, false); err != nil {
+			return during("remove users", err)
+		}
+	}
+	return nil
+}
+
+func (s *sender) removeQuotas(ctx context.Context) error {
+	for _, q := range s.plan.RemovedQuotas {
+		if err := quota.Alter(ctx, s.Client, q.Entity, nil, []string{q.Key}, false); err != nil {
+			return during("remove the quota "+transfer.QuotaName(q), err)
+		}
+	}
+	return nil
+}
+
+func (s *sender) removeACLs(ctx context.Context) error {
+	return during("remove ACLs", transfer.RemoveACLs(ctx, s.Client, s.plan.RemovedACLs))
+}

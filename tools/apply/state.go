@@ -1,0 +1,163 @@
+package apply
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregorbroker/gregor/protocol/configs/prop"
+	"github.com/gregorbroker/gregor/tools/admin"
+	"github.com/gregorbroker/gregor/tools/admin/acl"
+	"github.com/gregorbroker/gregor/tools/admin/group"
+	"github.com/gregorbroker/gregor/tools/admin/share"
+	"github.com/gregorbroker/gregor/tools/admin/topic"
+	"github.com/gregorbroker/gregor/tools/apply/plan"
+	"github.com/gregorbroker/gregor/tools/apply/spec"
+	"github.com/gregorbroker/gregor/tools/human"
+	"github.com/gregorbroker/gregor/tools/transfer"
+)
+
+// Export returns the file that describes a cluster. It returns no partial file, because pruning with that would revoke access.
+func Export(ctx context.Context, cl *kgo.Client) (*spec.File, error) {
+	groups, err := group.List(ctx, cl)
+	if err != nil {
+		return nil, err
+	}
+	var queues []string
+	for _, g := range groups {
+		if g.IsShare() {
+			queues = append(queues, g.Group)
+		}
+	}
+	r := &reader{Run: &Run{Client: cl}}
+	err = errors.Join(r.readTopics(ctx, nil), r.readQueues(ctx, queues), r.readUsers(ctx, nil), r.readACLs(ctx), r.readQuotas(ctx))
+	if err != nil {
+		return nil, err
+	}
+	return plan.Export(&r.state)
+}
+
+// reader fills a state.
+type reader struct {
+	*Run
+	state plan.State
+}
+
+// readState reads only what the file concerns, so that a team needs no rights beyond its own topics.
+func (r *Run) readState(ctx context.Context, f *spec.File) (*plan.State, error) {
+	topics := []string{}
+	var queues []string
+	for _, t := range f.Topics {
+		topics = append(topics, t.Name)
+	}
+	for _, q := range f.Queues {
+		queues = append(queues, q.Name)
+		topics = append(topics, q.Topics...)
+		if name := q.Config[prop.ErrorsDeadletterqueueTopicName.Name()]; name != "" {
+			topics = append(topics, name)
+		}
+	}
+	in := &reader{Run: r}
+	prunes := func(kind string) bool { return slices.Contains(r.Prune, kind) }
+	errs := []error{in.readTopics(ctx, topics), in.readQueues(ctx, queues)}
+	if len(f.Users) > 0 || prunes(plan.Users) {
+		errs = append(errs, in.readUsers(ctx, f.Users))
+	}
+	if len(f.Quotas) > 0 || prunes(plan.Quotas) {
+		errs = append(errs, in.readQuotas(ctx))
+	}
+	prunesAccess := prunes(plan.ACLs) || prunes(plan.Users) || prunes(plan.Quotas) // the ACLs show whom to protect
+	if len(f.ACLs) > 0 || prunesAccess {
+		errs = append(errs, in.readACLs(ctx))
+	}
+	in.state.NodesMayUseScram = prunes(plan.Users) && nodesMayUseScram(ctx, r.Client)
+	return &in.state, errors.Join(errs...)
+}
+
+func nodesMayUseScram(ctx context.Context, cl *kgo.Client) bool {
+	settings := acl.BrokerSettings(ctx, cl)
+	mechanisms := settings[prop.SASLMechanismInterBrokerProtocol.Name()] + settings[prop.SASLMechanismControllerProtocol.Name()]
+	return mechanisms == "" || strings.Contains(mechanisms, "SCRAM")
+}
+
+// readTopics reads all topics if names is nil.
+func (r *reader) readTopics(ctx context.Context, names []string) error {
+	found, list, err := topic.Read(ctx, r.Client, names)
+	isPartialExport := names == nil && err != nil
+	if found == nil || isPartialExport { // the errors of single partitions must not prevent the repair of a sick cluster
+		return err
+	}
+	for _, name := range found.Names() {
+		err := found.Err(name)
+		isMissing := errors.Is(err, kerr.UnknownTopicOrPartition) || errors.Is(err, kerr.InvalidTopicException)
+		if err != nil && !isMissing {
+			return fmt.Errorf("topic %s: %w", human.Text(name), err)
+		}
+	}
+	topics := make(map[string]plan.Topic, len(list))
+	for _, t := range list {
+		if !t.Internal && !admin.IsInternalTopic(t.Topic) {
+			topics[t.Topic] = plan.Topic{Partitions: len(t.Partitions), Replicas: t.Replicas}
+		}
+	}
+	for name, settings := range transfer.ReadSettings(ctx, r.Client, slices.Collect(maps.Keys(topics))) {
+		if settings.Err != nil {
+			return fmt.Errorf("the settings of the topic %s: %w", name, settings.Err)
+		}
+		t := topics[name]
+		t.Settings = settings
+		topics[name] = t
+	}
+	r.state.Topics = topics
+	return nil
+}
+
+func (r *reader) readQueues(ctx context.Context, names []string) error {
+	if len(names) == 0 {
+		return nil
+	}
+	r.state.Queues = map[string]plan.Queue{}
+	settings := transfer.ReadGroupSettings(ctx, r.Client, names)
+	offsets := share.AskOffsets(ctx, r.Client, names...)
+	for _, name := range names {
+		err := cmp.Or(settings[name].Err, offsets[name].Err)
+		if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
+			return fmt.Errorf("queue %s: %w", human.Text(name), err)
+		}
+		q := plan.Queue{Settings: settings[name]}
+		for _, t := range offsets[name].Topics {
+			q.Topics = append(q.Topics, t.Topic)
+		}
+		r.state.Queues[name] = q
+	}
+	return nil
+}
+
+func (r *reader) readACLs(ctx context.Context) (err error) {
+	r.state.ACLs, err = transfer.ACLs(ctx, r.Client)
+	r.state.LacksAuthorizer = errors.Is(err, kerr.SecurityDisabled)
+	if r.state.LacksAuthorizer {
+		return nil
+	}
+	return during("read the ACLs", err)
+}
+
+func (r *reader) readQuotas(ctx context.Context) (err error) {
+	r.state.Quotas, err = transfer.Quotas(ctx, r.Client)
+	return during("read the quotas", err)
+}
+
+// during names the action that has failed. It returns nil for nil.
+func during(action string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%s: %w", human.Text(action), err)
+}

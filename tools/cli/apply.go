@@ -1,0 +1,195 @@
+package cli
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregorbroker/gregor/tools/apply"
+	"github.com/gregorbroker/gregor/tools/apply/plan"
+	"github.com/gregorbroker/gregor/tools/apply/spec"
+	"github.com/gregorbroker/gregor/tools/cli/child"
+	"github.com/gregorbroker/gregor/tools/cli/command"
+	"github.com/gregorbroker/gregor/tools/human"
+)
+
+// driftStatus lets a script tell a difference from a failure.
+const driftStatus = 3
+
+const applyHelp = `Compares the cluster with YAML files of topics, queues, users, ACLs and quotas, and prints the plan.
+With --execute it makes the changes. It never deletes a topic or a queue. docs/guide/apply.md describes the file.
+
+A folder stands for its *.yaml and *.yml files, also in subfolders, except for hidden ones. A file has at most
+16 MiB, and at most 64 MiB and 50 levels with its aliases expanded. Top-level keys with x- may hold anchors.
+
+--scope is compared with the name of a user, the resource of an ACL, the user (or else the client id or address)
+of a quota, and the declared topic or queue of a setting. Only '*' includes default quotas, and ACLs on the
+cluster or on *. Pruning keeps these, with a warning:
+  the user, the ALLOW entries and the quotas of the caller, of User:node, and of principals with CLUSTER_ACTION
+  those of all principals with ALTER on the cluster, if the caller does not log in with a password
+  users that no ACL names, if the nodes may use SCRAM, because brokers do not reveal their super users
+It also keeps the settings of a reassignment or a mirror, and errors.deadletterqueue.group.enable.
+
+Passwords are compared with the stored keys if the caller has ALTER and CLUSTER_ACTION on a cluster of gregor.
+Otherwise the command logs in as each user, so a changed password causes failed logins in the broker's log.
+If the listener has no SCRAM either, each run sets the passwords again, and --check reports a difference.`
+
+type applyFlags struct {
+	cluster      Options
+	prune, scope []string
+	check        bool
+}
+
+// ApplyCommand returns gregor apply.
+func ApplyCommand() *cobra.Command {
+	var f applyFlags
+	cmd := &cobra.Command{
+		Use: "apply FILE|FOLDER...", Short: "Apply a file of topics, queues, users, ACLs and quotas", Long: applyHelp,
+		Args: command.Named("name the file: gregor apply cluster.yaml"),
+		Example: `  gregor apply cluster.yaml -b broker:9092
+  gregor apply cluster.yaml --execute
+  gregor apply teams/shop --prune acls,settings --scope shop. --execute`,
+		RunE: f.run,
+	}
+	f.cluster.Register(cmd)
+	command.Previews(cmd, "make the changes")
+	cmd.Flags().BoolVar(&f.check, "check", false, "exit with 3 if the cluster differs from the files")
+	cmd.Flags().StringSliceVar(&f.prune, "prune", nil, "`kinds` to remove unless they are declared: users, acls, quotas or settings, comma separated")
+	cmd.Flags().StringSliceVar(&f.scope, "scope", nil, "`prefixes` of the names that --prune may remove, comma separated, or '*' for all")
+	return cmd
+}
+
+func (f *applyFlags) validate(cmd *cobra.Command) error {
+	for _, kind := range f.prune {
+		if !slices.Contains([]string{plan.Users, plan.ACLs, plan.Quotas, plan.Settings}, kind) {
+			return human.Usage("--prune %q: write users, acls, quotas or settings", kind)
+		}
+	}
+	for _, prefix := range f.scope {
+		isPattern := prefix != plan.Everything && strings.Contains(prefix, "*")
+		if prefix == "" || isPattern {
+			return human.Usage("--scope %q: write a prefix without *, or only '*' for all names", prefix)
+		}
+	}
+	if (len(f.prune) > 0) != (len(f.scope) > 0) {
+		return human.Usage("give --prune and --scope together, such as --prune acls --scope shop. or --scope '*'")
+	}
+	if f.check && !command.DryRun(cmd) {
+		return human.Usage("give either --check or --execute")
+	}
+	return nil
+}
+
+func (f *applyFlags) run(cmd *cobra.Command, paths []string) error {
+	if err := f.validate(cmd); err != nil {
+		return err
+	}
+	file, err := apply.Load(paths)
+	if err != nil {
+		return err
+	}
+	if err := apply.LoadPasswords(file); err != nil {
+		return err
+	}
+	r := &apply.Run{Options: plan.Options{Prune: f.prune, Scope: f.scope, Caller: f.caller()}, DryRun: command.DryRun(cmd)}
+	if r.Dialer, err = f.cluster.Dialer(); err != nil {
+		return err
+	}
+	if r.Client, err = f.cluster.Open(); err != nil {
+		return err
+	}
+	defer r.Client.Close()
+	p, err := r.Plan(cmd.Context(), file)
+	if err != nil {
+		return err // without the brokers' addresses, because editors expect FILE:LINE first
+	}
+	if err := f.printPlan(cmd, p); err != nil {
+		return err
+	}
+	return f.finish(cmd, r, p)
+}
+
+// caller returns "" for a delegation token, whose user name is not its principal.
+func (f *applyFlags) caller() string {
+	module, _ := f.cluster.Property("sasl.jaas.config") // Open reports the error
+	if strings.Contains(module, "tokenauth") {
+		return ""
+	}
+	return f.cluster.UserName()
+}
+
+func (f *applyFlags) printPlan(cmd *cobra.Command, p *plan.Plan) error {
+	command.Warn(cmd, slices.Compact(p.Warnings)...)
+	var grown []string
+	for _, t := range p.GrownTopics {
+		grown = append(grown, t.Name)
+	}
+	warnOfOrderedGroups(cmd, &f.cluster, grown)
+	if f.cluster.JSON() {
+		return command.JSON(cmd.OutOrStdout(), p.Changes)
+	}
+	out := bufio.NewWriter(cmd.OutOrStdout())
+	for _, c := range p.Changes {
+		fmt.Fprintln(out, c)
+	}
+	return out.Flush()
+}
+
+func (f *applyFlags) finish(cmd *cobra.Command, r *apply.Run, p *plan.Plan) error {
+	count := human.Count(len(p.Changes), "change", "changes")
+	if slices.ContainsFunc(p.Changes, func(c plan.Change) bool { return c.DeletesRecords }) {
+		count += " (the marked ones can delete records)"
+	}
+	switch {
+	case len(p.Changes) == 0:
+		printNotes(cmd, "No changes.")
+	case f.check:
+		return child.StatusError{Status: driftStatus, Err: fmt.Errorf("the cluster differs by %s", count)}
+	case r.DryRun:
+		printNotes(cmd, "Planned "+count+". Nothing was changed: add --execute.")
+	default:
+		if err := f.cluster.NameCluster(cmd.Context(), cmd, r.Client); err != nil {
+			return f.cluster.Error(err)
+		}
+		if err := r.Execute(cmd.Context(), p); err != nil {
+			return err
+		}
+		printNotes(cmd, "Applied "+count+".")
+	}
+	return nil
+}
+
+// ExportCommand returns gregor export.
+func ExportCommand() *cobra.Command {
+	var o Options
+	cmd := &cobra.Command{
+		Use: "export", Short: "Print the cluster as a file for gregor apply", Args: command.NoArgs,
+		Long: `Prints the topics, queues, users, ACLs and quotas as YAML, without passwords, defaults and internal topics.
+
+Brokers hide the topics and queues that the user may not describe. After an error, nothing is printed.`,
+		Example: "  gregor export -b broker:9092 > cluster.yaml",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return o.Run(func(cl *kgo.Client) error {
+				file, err := apply.Export(cmd.Context(), cl)
+				if err != nil {
+					return err
+				}
+				if o.JSON() {
+					return command.JSON(cmd.OutOrStdout(), []*spec.File{file})
+				}
+				text, err := file.Format()
+				if err == nil {
+					_, err = io.WriteString(cmd.OutOrStdout(), text)
+				}
+				return err
+			})
+		},
+	}
+	o.Register(cmd)
+	return cmd
+}
