@@ -27,7 +27,9 @@ func ClusterCommand() *cobra.Command {
 		&cobra.Command{
 			Use: "brokers", Short: "List all brokers, including fenced ones", Args: command.NoArgs,
 			Example: "  gregor cluster brokers -b broker:9092 -o json",
-			RunE:    func(cmd *cobra.Command, _ []string) error { return Show(cmd, &o, cluster.Brokers, printBrokers) },
+			RunE: func(cmd *cobra.Command, _ []string) error {
+				return Show(cmd, &o, cluster.BrokersWithCordons, printBrokers)
+			},
 		},
 		&cobra.Command{
 			Use: "features", Short: "List feature levels, such as metadata.version", Args: command.NoArgs,

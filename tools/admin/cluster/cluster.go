@@ -8,11 +8,11 @@ import (
 	"errors"
 	"github.com/gregorbroker/gregor/controller/balance"
 	"github.com/gregorbroker/gregor/controller/image"
+	"github.com/gregorbroker/gregor/internal/parallel"
 	"github.com/gregorbroker/gregor/tools/admin"
 	"github.com/gregorbroker/gregor/tools/admin/moves"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"maps"
 	"slices"
 	"strings"
 )
@@ -57,14 +57,9 @@ func Brokers(ctx context.Context, cl *kgo.Client) ([]Broker, error) {
 		features, err := Features(ctx, broker)
 		return releaseOf(features), err
 	})
-	// Listing the brokers needs no right on the cluster, and must not wait twice for a broker that hangs.
-	cordons, _ := moves.EachBroker(s, slices.Sorted(maps.Keys(releases)), func(_ int32, broker kmsg.Requestor) (string, error) {
-		return cordonOf(ctx, broker)
-	})
 	var out []Broker
 	for _, b := range resp.Brokers {
 		n := Broker{Cluster: resp.ClusterID, ID: b.NodeID, Host: b.Host, Port: b.Port, Fenced: b.IsFenced, Release: releases[b.NodeID], Leads: leads[b.NodeID], Replicas: replicas[b.NodeID]}
-		n.Cordon = cordons[b.NodeID]
 		if b.Rack != nil {
 			n.Rack = *b.Rack
 		}
@@ -74,25 +69,37 @@ func Brokers(ctx context.Context, cl *kgo.Client) ([]Broker, error) {
 	return out, errors.Join(state.Err(), err)
 }
 
-// cordonOf checks the permission first, because each denied request is a line in the audit log.
-func cordonOf(ctx context.Context, broker kmsg.Requestor) (string, error) {
+// BrokersWithCordons is Brokers with the field Cordon, which costs two more requests per broker.
+func BrokersWithCordons(ctx context.Context, cl *kgo.Client) ([]Broker, error) {
+	list, err := Brokers(ctx, cl)
+	parallel.For(len(list), len(list), func(i int) {
+		if hasResponded := list[i].Release != ""; hasResponded {
+			list[i].Cordon = cordonOf(ctx, cl.Broker(int(list[i].ID)))
+		}
+	})
+	return list, err
+}
+
+// cordonOf returns "" after an error, because scripts also list the brokers of a sick cluster.
+// It checks the permission first, because each denied request is a line in the audit log.
+func cordonOf(ctx context.Context, broker kmsg.Requestor) string {
 	allowed, err := admin.ClusterOperations(ctx, broker)
 	if err != nil || allowed&(1<<kmsg.ACLOperationDescribe) == 0 {
-		return "", err
+		return ""
 	}
 	resp, err := admin.DescribeLogDirs(ctx, broker, admin.NoPartitions)
 	if err != nil {
-		return "", err
+		return ""
 	}
 	switch dirs, err := balance.ReadLogDirs(resp); {
 	case err != nil:
-		return "", err
+		return ""
 	case len(dirs.Cordoned()) == 0:
-		return "none", nil
+		return "none"
 	case dirs.AllCordoned():
-		return "all", nil
+		return "all"
 	}
-	return "some", nil
+	return "some"
 }
 
 // IsCordoned reports whether the broker is known to have a cordoned log directory.
