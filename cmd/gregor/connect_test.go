@@ -70,6 +70,9 @@ func TestEveryCommandReportsMistakes(t *testing.T) {
 		if path[0] == "schema" && errors.Is(err, os.ErrNotExist) { // the command reads its file before it connects
 			err = execute(with("orders-value", schemaFile, "-b", address, "-p", "")...)
 		}
+		if path[0] == "apply" { // likewise
+			err = execute(with(os.DevNull, "-b", address, "-p", "")...)
+		}
 		if isUsage(err) {
 			t.Logf("gregor %s accepts none of the arguments: %v", path, err)
 			return
