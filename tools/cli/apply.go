@@ -30,7 +30,7 @@ A folder stands for its *.yaml and *.yml files, also in subfolders, except for h
 --scope is compared with the name of a user, the resource of an ACL, the user (or else the client id or address)
 of a quota, and the declared topic or queue of a setting. Only '*' includes default quotas, and ACLs on the
 cluster or on *. Pruning keeps these, with a warning:
-  the user, the ALLOW entries and the quotas of the caller, of User:node, and of principals with CLUSTER_ACTION
+  the user, the ALLOW entries and the quotas of the caller, of node and admin, and of principals with CLUSTER_ACTION
   those of all principals with ALTER on the cluster, if the caller does not log in with a password
   users that no ACL names, if the nodes may use SCRAM, because brokers do not reveal their super users
 It also keeps the settings of a reassignment or a mirror, and errors.deadletterqueue.group.enable.
@@ -92,6 +92,9 @@ func (f *applyFlags) run(cmd *cobra.Command, paths []string) error {
 	file, err := apply.Load(paths)
 	if err != nil {
 		return err
+	}
+	if f.check && len(file.Empty) > 0 { // a failed export must not look like a cluster without drift
+		return fmt.Errorf("%s:1: the file is empty, so nothing is checked: restore its entries, or leave it out", human.Text(file.Empty[0]))
 	}
 	if err := apply.LoadPasswords(file); err != nil {
 		return err

@@ -21,7 +21,7 @@ var needs = map[string]permissions{
 	"acl":                  toAlterCluster,
 	"acl list":             toDescribe,
 	"acl who":              toDescribe,
-	"apply":                {topic: "create read alter alter-configs", group: "read alter-configs", cluster: "alter alter-configs"},
+	"apply":                {topic: "describe describe-configs create read alter alter-configs", group: "read alter-configs", cluster: "describe alter alter-configs"},
 	"audit":                {topic: "read", cluster: "describe"},
 	"backup":               {topic: "read describe-configs", group: "describe describe-configs", cluster: "alter describe-configs cluster-action"},
 	"bench":                {topic: "create write read delete"},

@@ -15,7 +15,7 @@ import (
 )
 
 // limitsRecords reports whether a key is an age or a size at which the brokers delete records, or give them up.
-var limitsRecords = lazyregexp.New(`retention\.(ms|minutes|hours|bytes)$|undelete\.ms$|share\.max\.age\.ms$`).MatchString
+var limitsRecords = lazyregexp.New(`retention\.(ms|minutes|hours|bytes)$|min\.compaction\.lag\.ms$|undelete\.ms$|share\.max\.age\.ms$`).MatchString
 
 // allowsDeletion reports whether the value true of a key lets the brokers delete records.
 var allowsDeletion = lazyregexp.New(`delete\.on\.disable$|^unclean\..*enable$`).MatchString

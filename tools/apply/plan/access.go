@@ -21,8 +21,9 @@ import (
 const (
 	userPrefix = principal.User + ":"
 	everybody  = userPrefix + "*"
-	// nodePrincipal is that of the nodes of gregor init and of the chart.
-	nodePrincipal = userPrefix + "node"
+	// These are the super users of gregor init and of the chart.
+	nodePrincipal  = userPrefix + "node"
+	adminPrincipal = userPrefix + "admin"
 )
 
 func allows(a archive.ACL) bool { return a.Permission == int8(kmsg.ACLPermissionTypeAllow) }
@@ -33,6 +34,7 @@ func isOnCluster(a archive.ACL) bool { return a.Resource == int8(kmsg.ACLResourc
 func protectedPrincipals(present []archive.ACL, caller string) map[string]bool {
 	protected := transfer.VitalPrincipals(present)
 	protected[nodePrincipal] = true
+	protected[adminPrincipal] = true
 	protected[userPrefix+caller] = caller != ""
 	for _, a := range present {
 		administers := allows(a) && isOnCluster(a) && a.Operation == int8(kmsg.ACLOperationAlter)
@@ -69,7 +71,7 @@ func (p *planner) planUsers() {
 }
 
 func (p *planner) warnOfKept(what, command string) {
-	p.warn("the " + what + " is not pruned, because the nodes or this command may need it: declare it, or use '" + command + "'")
+	p.warn("the " + what + " is not pruned, because the nodes, the administrator or this command may need it: declare it, or use '" + command + "'")
 }
 
 func (p *planner) planUser(u spec.User) {
@@ -186,7 +188,8 @@ func (p *planner) locksOut(added archive.ACL) bool {
 	return slices.ContainsFunc(p.state.ACLs, func(a archive.ACL) bool {
 		isNeeded := allows(a) && isOnCluster(a) && p.protected[a.Principal]
 		hitsPrincipal := added.Principal == everybody || added.Principal == a.Principal
-		hitsOperation := added.Operation == all || a.Operation == all || added.Operation == a.Operation
+		hitsImplied := added.Operation == int8(kmsg.ACLOperationDescribe) && a.Operation == int8(kmsg.ACLOperationAlter)
+		hitsOperation := added.Operation == all || a.Operation == all || added.Operation == a.Operation || hitsImplied
 		return isNeeded && hitsPrincipal && hitsOperation
 	})
 }

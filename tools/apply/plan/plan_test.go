@@ -48,6 +48,7 @@ func TestTopicsAndQueues(t *testing.T) {
 			"t":      {3, 2, with("leader.replication.throttled.replicas", "0:1")},
 			"ratio":  {1, 1, with("min.cleanable.dirty.ratio", "0.5")},
 			"kept":   {1, 1, with("retention.ms", "-1")},
+			"lag":    {1, 1, with("min.compaction.lag.ms", "9")},
 			"vendor": {1, 1, with("vendor.type", "x")},
 			"copy":   {1, 1, with("gregor.mirror.source", "a")},
 		},
@@ -60,6 +61,7 @@ func TestTopicsAndQueues(t *testing.T) {
 		{"topics: [{name: t, config: {min.insync.replicas: ' 2'}}]", "+ topic t: min.insync.replicas 2"},
 		{"topics: [{name: t, config: {retention.ms: 8d}}]", "+ topic t: retention.ms 691200000"},
 		{"topics: [{name: t, config: {retention.ms: 1d}}]", "+ topic t: retention.ms 86400000  (CAN DELETE RECORDS)"},
+		{"topics: [{name: lag, config: {min.compaction.lag.ms: 0}}]", "~ topic lag: min.compaction.lag.ms 9 -> 0  (CAN DELETE RECORDS)"},
 		{"topics: [{name: kept}]", "- topic kept: retention.ms -1  (CAN DELETE RECORDS)"},
 		{"topics: [{name: new, config: {retention.ms: 1}}]", "+ topic new\n+ topic new: retention.ms 1"},
 		{"topics: [{name: t, partitions: 4}]", "~ topic t: partitions 3 -> 4"},
@@ -82,7 +84,7 @@ func TestTopicsAndQueues(t *testing.T) {
 }
 
 func TestPruningOfAccess(t *testing.T) {
-	s := &State{Users: map[string]User{"broker": {}, "ci": {}, "node": {}, "root": {}, "shop.app": {}}}
+	s := &State{Users: map[string]User{"admin": {}, "broker": {}, "ci": {}, "node": {}, "root": {}, "shop.app": {}}}
 	for _, a := range parse(t, `acls:
 - {principal: User:broker, operations: cluster-action, cluster: true}
 - {principal: User:ci, operations: alter, cluster: true}
@@ -114,6 +116,8 @@ func TestPruningOfAccess(t *testing.T) {
 	expect(t, "a truncated file", prune("topics: [{name: t}]\nusers:", Everything, "ci"), "no file has the section users…")
 	deny := parse(t, "acls: [{principal: 'User:*', permission: deny, operations: all, cluster: true}]")
 	expect(t, "a lockout", outcome(deny, s, Options{}), "f:1: DENY User:* ALL on CLUSTER kafka-cluster could lock out…")
+	deny = parse(t, "acls: [{principal: 'User:*', permission: deny, operations: describe, cluster: true}]")
+	expect(t, "an implied right", outcome(deny, s, Options{}), "f:1: DENY User:* DESCRIBE on CLUSTER kafka-cluster could lock out…")
 }
 
 func TestPasswords(t *testing.T) {

@@ -200,7 +200,7 @@ func (e *entry) require(key string) {
 func (e *entry) scalar(key string, n *yaml.Node) string {
 	isMissing := n.Tag == nullTag && (n.Value == "" || n.Value == "~")
 	if n.Kind != yaml.ScalarNode || isMissing {
-		e.fail(key, "%s needs one value: write it after the colon, or remove the key", printable(key))
+		e.fail(key, "%s needs one value: write it after the colon, and quote a value that has commas", printable(key))
 	}
 	return n.Value
 }
