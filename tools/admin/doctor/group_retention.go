@@ -40,6 +40,9 @@ func retentionOf(settings map[string]string) (r retention) {
 	if !strings.Contains(policy, "delete") {
 		return retention{onlyCompacts: policy != ""}
 	}
+	if strings.Contains(policy, "compact") { // a range of offsets then says nothing about records or bytes
+		return r
+	}
 	r.maxMs, _ = strconv.ParseInt(settings[prop.RetentionMs.Name()], 10, 64)
 	r.maxBytes, _ = strconv.ParseInt(settings[prop.RetentionBytes.Name()], 10, 64)
 	r.isTiered = settings[prop.RemoteStorageEnable.Name()] == "true"
@@ -201,7 +204,7 @@ func (risk offsetRisk) explain() (problem, fix string) {
 	case deletedUnread:
 		return fmt.Sprintf("up to %d records of %v were deleted before it committed them: its offset is %d, and the log starts at %d",
 				risk.offsets, risk.TopicPartition, risk.offset, risk.log.start),
-			"Start or speed up its consumers, or raise the topic's retention. Write the lost records again from their source"
+			"Start or speed up its consumers, or raise the topic's retention. If it had not read them, write them again from their source"
 	case beyondEnd:
 		return fmt.Sprintf("its offset %d is beyond the end %d of %v, so it will skip new records, or jump as auto.offset.reset says",
 				risk.offset, risk.log.end, risk.TopicPartition),

@@ -22,15 +22,16 @@ func TestRisksOfAnOffset(t *testing.T) {
 		offset int64
 		want   riskKind
 	}{
-		"at the end":        {bySize, 200, noRisk},
-		"beyond the end":    {bySize, 201, beyondEnd},
-		"some lag":          {bySize, 125, noRisk},
-		"most of the bytes": {bySize, 115, nearMaxBytes},
-		"deleted":           {bySize, 98, deletedUnread},
-		"deleted marker":    {logState{start: 200, end: 200}, 199, noRisk},
-		"old marker":        {logState{end: 200, firstYoung: 200}, 199, noRisk},
-		"old records":       {logState{end: 200, firstYoung: 150}, 148, nearMaxAge},
-		"compacted":         {logState{retention: retention{onlyCompacts: true}, start: 100, end: 200}, 0, noRisk},
+		"at the end":            {bySize, 200, noRisk},
+		"beyond the end":        {bySize, 201, beyondEnd},
+		"some lag":              {bySize, 125, noRisk},
+		"most of the bytes":     {bySize, 115, nearMaxBytes},
+		"deleted":               {bySize, 98, deletedUnread},
+		"deleted marker":        {logState{start: 200, end: 200}, 199, noRisk},
+		"old marker":            {logState{end: 200, firstYoung: 200}, 199, noRisk},
+		"old records":           {logState{end: 200, firstYoung: 150}, 148, nearMaxAge},
+		"compacted and deleted": {logState{retention: retentionOf(map[string]string{"cleanup.policy": "compact,delete", "retention.bytes": "9"}), end: 200, bytes: 9}, 0, noRisk},
+		"compacted":             {logState{retention: retention{onlyCompacts: true}, start: 100, end: 200}, 0, noRisk},
 	} {
 		if got, _ := test.log.judge(test.offset); got != test.want {
 			t.Errorf("%s: risk %d, want %d", name, got, test.want)
