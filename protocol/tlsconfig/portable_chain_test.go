@@ -14,6 +14,7 @@ func TestChainsThatOtherClientsRefuse(t *testing.T) {
 	other, _ := certs.NewCA("other")
 	expired, _ := certs.NewCAUntil("expired", nil, time.Unix(1e9, 0))
 	issuing, _ := certs.NewCAUntil("issuing", root, time.Time{})
+	lowest, _ := certs.NewCAUntil("lowest", issuing, time.Time{})
 	leafOf := func(ca *certs.CA) *x509.Certificate {
 		id, err := ca.Issue("node", nil)
 		if err != nil {
@@ -32,6 +33,7 @@ func TestChainsThatOtherClientsRefuse(t *testing.T) {
 		"self-signed":          {list{selfSigned}, list{selfSigned}, nil},
 		"dropped intermediate": {list{leaf}, list{issuing.Cert, root.Cert}, ErrNoIntermediate},
 		"root is only sent":    {list{leaf, issuing.Cert, root.Cert}, list{issuing.Cert, other.Cert}, ErrNoRoot},
+		"gap in the store":     {list{leafOf(lowest), lowest.Cert, issuing.Cert}, list{lowest.Cert, root.Cert}, ErrNoRoot},
 		"expired root":         {list{leafOf(expired)}, list{expired.Cert}, ErrNoRoot},
 	} {
 		if err := CheckPortable(test.sent, test.trusted); !errors.Is(err, test.want) {

@@ -7,12 +7,15 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/gregorbroker/gregor/protocol/tlsconfig"
 )
 
 // trustPath leads from a node's certificate to a trusted authority.
 type trustPath []*x509.Certificate
 
-// verify checks the store as a client of the host would. It prefers a path that ends at a root.
+// verify checks the store as a client of the host would. It prefers a path that OpenSSL accepts, and then the one that
+// expires last.
 func (s keyStore) verify(host string, trusted []*x509.Certificate, now time.Time) (trustPath, error) {
 	if len(s.chain) == 0 || !s.hasKeyOf(s.chain[0]) {
 		return nil, errors.New("its files need a certificate and the private key of that certificate")
@@ -26,6 +29,10 @@ func (s keyStore) verify(host string, trusted []*x509.Certificate, now time.Time
 	}
 	if err != nil {
 		return nil, err
+	}
+	slices.SortStableFunc(paths, func(a, b []*x509.Certificate) int { return trustPath(b).expiry().Compare(trustPath(a).expiry()) })
+	if portable := tlsconfig.PathsOfOpenSSL(slices.Clone(paths), trusted); len(portable) > 0 {
+		paths = portable
 	}
 	for _, path := range paths {
 		if isRoot(path[len(path)-1]) {
@@ -45,7 +52,7 @@ func (p trustPath) checkRoot() error {
 	if isRoot(last) {
 		return nil
 	}
-	return fmt.Errorf("%s lacks the root certificate, so librdkafka and other clients with OpenSSL cannot connect: "+
+	return fmt.Errorf("%s lacks the root certificate or a link to it, so librdkafka and other clients with OpenSSL cannot connect: "+
 		"append the certificate of %s and its issuers", AuthorityFile, last.Issuer)
 }
 

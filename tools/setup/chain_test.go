@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"crypto/rand"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"fmt"
@@ -9,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/gregorbroker/gregor/tests/rig/certs"
 )
 
 func (s site) issue(signer *keyStore, name string, validity time.Duration) *keyStore {
@@ -40,6 +43,7 @@ func TestANodeSendsAllIntermediates(t *testing.T) {
 		"in both files":  {trusted: all, appended: all},
 		"only in ca.pem": {trusted: all},
 		"issued by init": {trusted: all, key: filepath.Join(own.dir, "issuing.key")},
+		"with a gap":     {trusted: slices.Concat(issuing.chain, root.chain), appended: middle},
 		"without a root": {trusted: issuing.chain, appended: middle},
 	} {
 		own.write(AuthorityFile, encodeCertificates(c.trusted))
@@ -71,5 +75,28 @@ func TestARotationBelowOneRootReplacesTheCertificates(t *testing.T) {
 		if got := s.store("a/node.pem").chain[0].Issuer.CommonName; got != name {
 			t.Errorf("the node's issuer is %s, want %s", got, name)
 		}
+	}
+}
+
+func TestANodeSendsTheIntermediateThatExpiresLast(t *testing.T) {
+	s, own := newSite(t), newSite(t)
+	root, err := certs.NewCA("root")
+	s.must(err)
+	renewed := own.issue(nil, "issuing-ca", time.Hour)
+	trusted := []*x509.Certificate{root.Cert}
+	for _, validity := range []time.Duration{10 * time.Minute, time.Hour, 20 * time.Minute} {
+		template := *renewed.chain[0]
+		template.NotAfter, template.SignatureAlgorithm = time.Now().Add(validity), 0
+		der, err := x509.CreateCertificate(rand.Reader, &template, root.Cert, template.PublicKey, root.Key)
+		s.must(err)
+		c, err := x509.ParseCertificate(der)
+		s.must(err)
+		trusted = append(trusted, c)
+	}
+	own.write(AuthorityFile, encodeCertificates(trusted))
+	own.save("a.pem", own.issue(renewed, "a", time.Hour))
+	s.run(Request{Combined: hosts("a"), Certificates: own.dir})
+	if got := s.store("a/node.pem").chain[1]; !got.Equal(trusted[2]) {
+		t.Errorf("the intermediate expires at %v, want %v", got.NotAfter, trusted[2].NotAfter)
 	}
 }
