@@ -97,7 +97,7 @@ func (h *reporter) report(ctx context.Context, wanted extensions.ReportRequest) 
 		Listeners: h.listenerSecurity(layers.Values), Overrides: overrides(layers),
 		Stalled: h.stalledWork(), Links: h.links().testLinks(ctx, wanted.Voters),
 		Duplicates: n.controller.Duplicates(), Members: h.members(), Fallbacks: fallback.All(),
-		Refused: h.refusedClients(), OldLogins: h.oldLogins(),
+		Refused: h.refusedClients(), OldLogins: h.loginsWith(oldPassword),
 	}
 	if n.broker != nil {
 		out.ClientState = n.broker.ClientState()
@@ -130,7 +130,8 @@ func (h *reporter) reportFiles() []extensions.NodeReport {
 	if ctx.Err() != nil {
 		return nil
 	}
-	return []extensions.NodeReport{{Node: h.n.cfg.ID, Credentials: h.credentials(), OldLogins: h.oldLogins()}}
+	return []extensions.NodeReport{{Node: h.n.cfg.ID, Credentials: h.credentials(),
+		OldLogins: h.loginsWith(oldPassword), NewLogins: h.loginsWith(newPassword)}}
 }
 
 func (h *reporter) credentials() map[string]extensions.Credentials {

@@ -9,8 +9,8 @@ import (
 	"github.com/gregorbroker/gregor/protocol/sasl"
 )
 
-// maxOldLogins limits the clients of one user in a report.
-const maxOldLogins = 20
+// maxLogins limits the clients of one user in a report.
+const maxLogins = 20
 
 // refusedClients returns the lasting refusals of both roles.
 func (h *reporter) refusedClients() (all []extensions.RefusedClients) {
@@ -20,28 +20,42 @@ func (h *reporter) refusedClients() (all []extensions.RefusedClients) {
 	return all
 }
 
-// oldLogins returns the connected clients that could not log in again after the rotation of their user's password.
-func (h *reporter) oldLogins() (old []extensions.UsageKey) {
+// passwordRole is the part that a password has in a rotation.
+type passwordRole int
+
+const (
+	onlyPassword passwordRole = iota
+	oldPassword
+	newPassword
+)
+
+// loginsWith returns the connected clients that could not log in again if such a password were revoked.
+func (h *reporter) loginsWith(role passwordRole) (clients []extensions.UsageKey) {
 	perUser := map[string]int{}
 	for _, s := range h.n.servers() {
 		img := h.n.controller.Image()
 		for l := range s.PasswordLogins() {
-			if perUser[l.Client.User] < maxOldLogins && isBeingReplaced(img, l.Client.User, l.Password) {
+			if perUser[l.Client.User] < maxLogins && roleOf(img, l.Client.User, l.Password) == role {
 				perUser[l.Client.User]++
-				old = append(old, l.Client)
+				clients = append(clients, l.Client)
 			}
 		}
 	}
-	return old
+	return clients
 }
 
-// isBeingReplaced reports whether a user has a second password, and the given password is another one.
-func isBeingReplaced(img *image.Image, user string, password sasl.PasswordID) bool {
+func roleOf(img *image.Image, user string, password sasl.PasswordID) passwordRole {
 	var second []sasl.PasswordID
 	for mechanism := range scramNumbers {
 		if c, _ := userCredential(img, mechanism, user); c.Second != nil {
 			second = append(second, c.Second.PasswordID())
 		}
 	}
-	return len(second) > 0 && !slices.Contains(second, password)
+	switch {
+	case len(second) == 0:
+		return onlyPassword
+	case slices.Contains(second, password):
+		return newPassword
+	}
+	return oldPassword
 }

@@ -18,7 +18,7 @@ type ReportRequest struct {
 	Voters []ids.NodeID `json:"voters,omitempty"`
 	// Relay asks a broker for the reports of these controllers instead of its own. Clients often cannot reach controllers.
 	Relay []ids.NodeID `json:"relay,omitempty"`
-	// ReadsFiles makes the node look for new certificates and logins first, and report only its Credentials and OldLogins.
+	// ReadsFiles makes the node look for new certificates and logins first, and report only its Credentials and logins.
 	ReadsFiles bool `json:"readsFiles,omitempty"`
 }
 
@@ -63,6 +63,8 @@ type NodeReport struct {
 	Refused     []RefusedClients     `json:"refused,omitempty"`
 	// OldLogins are connected clients whose user has a second password, and that have logged in with another one.
 	OldLogins []UsageKey `json:"oldLogins,omitempty"`
+	// NewLogins are connected clients that have logged in with the second password.
+	NewLogins []UsageKey `json:"newLogins,omitempty"`
 }
 
 // RefusedClients are the clients that a listener keeps refusing for one reason. The node sends the words, so that

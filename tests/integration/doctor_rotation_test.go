@@ -31,10 +31,21 @@ func TestDoctorNamesTheInstanceWithTheOldPassword(t *testing.T) {
 		forgotten := startInstance("forgotten")
 		p.AwaitOutput("Nothing is wrong", cli.DoctorCommand)
 		p.InitAgain(setup.Request{Rotate: setup.ClientPassword, Clients: clients})
-		defer startInstance("restarted").Close()
+		restarted := startInstance("restarted")
 		p.AwaitOutput(`user app: the old password is still used by client id forgotten on [\d.]+ Restart`, cli.DoctorCommand)
 		forgotten.Close()
 		p.AwaitOutput("Nothing is wrong", cli.DoctorCommand)
+
+		cancel := setup.Request{Rotate: setup.ClientPassword, Clients: clients, Cancel: true}
+		p.InitAgain(cancel)
+		defer startInstance("reverted").Close()
+		cancel.ClientsReady = true
+		if _, err := p.PlanInit(cancel); err == nil || !strings.Contains(err.Error(), `new password is still used by client id "restarted"`) {
+			t.Errorf("the cancellation beside an instance with the new password: %v", err)
+		}
+		restarted.Close()
+		p.AwaitOutput("old password is still used by client id reverted", cli.DoctorCommand)
+		p.InitAgain(cancel)
 	})
 }
 

@@ -53,15 +53,20 @@ func Init(t *testing.T, r setup.Request) *Production {
 // InitAgain runs gregor init on the cluster's folder.
 func (p *Production) InitAgain(r setup.Request) {
 	p.T.Helper()
+	plan, err := p.PlanInit(r)
+	Must(p.T, err)
+	Must(p.T, plan.Write())
+	p.Cluster = plan.Cluster
+}
+
+// PlanInit returns what InitAgain would write.
+func (p *Production) PlanInit(r setup.Request) (*setup.Plan, error) {
 	r.Folder = p.Folder
 	r.Connect = Connect
 	if r.Now.IsZero() {
 		r.Now = time.Now()
 	}
-	plan, err := setup.NewPlan(r)
-	Must(p.T, err)
-	Must(p.T, plan.Write())
-	p.Cluster = plan.Cluster
+	return setup.NewPlan(r)
 }
 
 // Node returns the node with an id.

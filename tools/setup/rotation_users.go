@@ -67,7 +67,7 @@ func (p *Plan) rotatePasswords(names ...string) error {
 	return p.ask(func(c *runningCluster) error {
 		users, err := c.users()
 		if err == nil && p.request.ClientsReady && !p.request.Force {
-			err = c.checkOldLogins(names)
+			err = c.checkLogins(names, p.request.Cancel)
 		}
 		for _, name := range names {
 			if err == nil {
