@@ -189,7 +189,7 @@ func knownKeys() []string {
 		api.version.fallback.ms api.version.request batch.num.messages broker.address.family broker.version.fallback compression.codec
 		debug enable.auto.offset.store enable.partition.eof log.connection.close message.max.bytes message.timeout.ms partitioner
 		queue.buffering.max.kbytes queue.buffering.max.messages queue.buffering.max.ms request.required.acks socket.keepalive.enable
-		socket.timeout.ms statistics.interval.ms topic.metadata.refresh.interval.ms`)
+		socket.timeout.ms statistics.interval.ms`)
 	keys = append(keys, login.LibrdkafkaKeys()...)
 	for _, d := range configs.All(configs.Broker) {
 		if strings.HasPrefix(d.Name, "ssl.") || strings.HasPrefix(d.Name, "sasl.") {

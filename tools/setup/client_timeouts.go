@@ -6,7 +6,7 @@ const (
 	// metadata and this timeout add up to the pause of 10 s.
 	requestTimeoutMs = 5000
 	connectTimeoutMs = 2000
-	// metadataAgeMs lets a client forget the dead broker while a request still waits. Otherwise Java's search for a new
+	// metadataAgeMs lets Java forget the dead broker while a request still waits. Otherwise the search for a new
 	// coordinator can go to that broker too, and take a second timeout.
 	metadataAgeMs = 2000
 	// fetchMaxBytes replaces 50 MiB, because a response that outlasts the timeout is requested again indefinitely.
@@ -19,15 +19,18 @@ var javaTimeouts = file{
 	set("request.timeout.ms", requestTimeoutMs),
 	set("socket.connection.setup.timeout.ms", connectTimeoutMs),
 	set("metadata.max.age.ms", metadataAgeMs),
+	comment("Without this key, a throttled consumer drops its metadata at each refresh, and rebalances."),
+	set("metadata.recovery.strategy", "none"),
 	comment("A response must arrive within the timeout. Larger records are still delivered."),
 	set("fetch.max.bytes", fetchMaxBytes),
 }
 
-// Since 2.10, librdkafka ends its requests to a broker that the metadata no longer lists. So it needs no short timeout,
-// which a quota or a slow link could exceed.
+// A frequent refresh of the metadata cannot replace this timeout, because librdkafka may send it to the dead broker.
 var librdkafkaTimeouts = file{
-	comment("Leave a dead broker within 10 s. Before librdkafka 2.10, also set socket.timeout.ms=5000."),
-	set("topic.metadata.refresh.interval.ms", metadataAgeMs),
-	comment("This is the usual value, which the key above would shorten."),
-	set("metadata.max.age.ms", 900_000),
+	comment("Leave a dead broker within 10 s. Keep this timeout above fetch.wait.max.ms, and raise it on slow links."),
+	set("socket.timeout.ms", requestTimeoutMs),
+	comment("Remove this key for librdkafka before 1.9."),
+	set("socket.connection.setup.timeout.ms", connectTimeoutMs),
+	comment("A response must arrive within the timeout. Keep this limit at least as high as message.max.bytes."),
+	set("fetch.max.bytes", fetchMaxBytes),
 }

@@ -36,8 +36,9 @@ func TestOnlyNewFilesOfApplicationsGetTimeouts(t *testing.T) {
 	s.run(Request{Combined: hosts("a"), Clients: hosts("earlier")})
 	s.edit("clients/earlier/"+JavaFile, javaTimeouts.text(), "")
 	s.run(Request{Combined: hosts("b"), Clients: hosts("earlier new")})
+	s.wantText("clients/new/"+JavaFile, "\nmetadata.recovery.strategy=none", true)
 	s.wantText("clients/new/"+JavaFile, "\nrequest.timeout.ms=", true)
-	s.wantText("clients/new/"+LibrdkafkaFile, "\ntopic.metadata.refresh.interval.ms=", true)
+	s.wantText("clients/new/"+LibrdkafkaFile, "\nsocket.timeout.ms=", true)
 	s.wantText("clients/earlier/"+JavaFile, "timeout", false)
 	s.wantText("admin/"+JavaFile, "timeout", false)
 }

@@ -109,7 +109,7 @@ var (
 		metadata.broker.list sasl.mechanisms sasl.username sasl.password sasl.oauthbearer.method https.ca.location sasl.kerberos.keytab
 		sasl.kerberos.principal ssl.ca.location ssl.certificate.location ssl.key.location enable.ssl.certificate.verification
 		bootstrap.servers linger.ms batch.size delivery.timeout.ms enable.auto.commit ssl.crl.location message.timestamp.difference.max.ms external.enabled
-		buffer.memory fetch.max.wait.ms max.in.flight.requests.per.connection max.partition.fetch.bytes
+		metadata.recovery.strategy buffer.memory fetch.max.wait.ms max.in.flight.requests.per.connection max.partition.fetch.bytes
 		auto.commit.interval.ms host.docker.internal key.separator max.block.ms metadata.max.age.ms receive.message.max.bytes server.log
 		listener.name.clients redpanda.remote.write write.caching`)
 )
