@@ -10,8 +10,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/gregorbroker/gregor/tests/rig/certs"
 )
 
 func (s site) issue(signer *keyStore, name string, validity time.Duration) *keyStore {
@@ -80,14 +78,13 @@ func TestARotationBelowOneRootReplacesTheCertificates(t *testing.T) {
 
 func TestANodeSendsTheIntermediateThatExpiresLast(t *testing.T) {
 	s, own := newSite(t), newSite(t)
-	root, err := certs.NewCA("root")
-	s.must(err)
+	root := own.issue(nil, "root-ca", time.Hour)
 	renewed := own.issue(nil, "issuing-ca", time.Hour)
-	trusted := []*x509.Certificate{root.Cert}
+	trusted := slices.Clone(root.chain)
 	for _, validity := range []time.Duration{10 * time.Minute, time.Hour, 20 * time.Minute} {
 		template := *renewed.chain[0]
 		template.NotAfter, template.SignatureAlgorithm = time.Now().Add(validity), 0
-		der, err := x509.CreateCertificate(rand.Reader, &template, root.Cert, template.PublicKey, root.Key)
+		der, err := x509.CreateCertificate(rand.Reader, &template, root.chain[0], template.PublicKey, root.key)
 		s.must(err)
 		c, err := x509.ParseCertificate(der)
 		s.must(err)

@@ -160,14 +160,16 @@ func (s *site) rotateClientPassword() {
 	if again := s.init(r); len(again.Changes) > 0 {
 		s.Fatalf("a repeated first step has changed %s", again.Changes[0].Name)
 	}
-	s.check()
+	s.await("profile", "user app: the old password is still used", "doctor")
+	s.admin("doctor")
+	s.AwaitWork()
 	asPlain := strings.NewReplacer("SCRAM-SHA-512", "PLAIN", "scram.Scram", "plain.Plain")
 	for _, folder := range []string{"prod/clients/app", "old"} {
 		s.write("plain/"+setup.JavaFile, []byte(asPlain.Replace(string(s.read(folder, setup.JavaFile)))))
 		s.await("plain", noError, "topic", "list")
 	}
 	s.deploy()
-	s.AwaitWork()
+	s.check()
 	r.ClientsReady = true
 	s.complete(r)
 	s.await("old", loginRefused, "topic", "list")
