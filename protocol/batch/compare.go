@@ -25,7 +25,7 @@ func (s *Scanner) SameRecords(stored, sent View, anyTimestamps bool) bool {
 		return false
 	}
 	got, err := s.hashRecords(sent, seed, anyTimestamps, func(offsetDelta int32) bool {
-		return isComplete || kept.has(offsetDelta)
+		return isComplete || kept.Has(offsetDelta)
 	})
 	return err == nil && got == want
 }

@@ -17,7 +17,8 @@ func (s *Selection) Add(i int32) {
 	(*s)[i>>6] |= 1 << (i & 63)
 }
 
-func (s Selection) has(i int32) bool { return uint(i>>6) < uint(len(s)) && s[i>>6]&(1<<(i&63)) != 0 }
+// Has reports whether a number was added.
+func (s Selection) Has(i int32) bool { return uint(i>>6) < uint(len(s)) && s[i>>6]&(1<<(i&63)) != 0 }
 
 // AppendSelected appends the records with the selected indexes to dst, as the payload of a batch with the given codec
 // and base timestamp. It begins with the first record. If the node has too little memory for the compressed result,
@@ -36,7 +37,7 @@ func (s *Scanner) AppendSelected(dst []byte, selected Selection, c Codec, baseTi
 		if !ok {
 			break
 		}
-		if !selected.has(i) {
+		if !selected.Has(i) {
 			s.readBody(bodyBytes, discard)
 			continue
 		}

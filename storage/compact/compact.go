@@ -277,18 +277,20 @@ func (c *cleaner) mapRecords(v batch.View) error {
 	}
 	r := &c.record
 	entries := make([]slot, 0, 64)
-	for more := true; more; {
-		more = c.it.Next(r)
-		if more && r.Key != nil && r.Offset >= c.o.FirstDirty {
+	for c.it.Next(r) {
+		if r.Key != nil && r.Offset >= c.o.FirstDirty {
 			entries = append(entries, c.keys.entry(r.Key, r.Offset))
 		}
-		if more && len(entries) < cap(entries) {
+		if len(entries) < cap(entries) {
 			continue
 		}
 		if !c.keys.putAll(entries) {
 			return errFull
 		}
 		entries = entries[:0]
+	}
+	if !c.keys.putAll(entries) {
+		return errFull
 	}
 	return c.it.Err()
 }

@@ -95,7 +95,7 @@ func (m *keyMap) prefetch(entries []slot) {
 }
 
 func (m *keyMap) put(e slot) bool {
-	if e.next <= m.next { // in such a log, an offset may stand for several records
+	if e.next <= m.next { // the offsets do not increase, so one bit could mark several records
 		m.superseded.span = 0
 	}
 	m.next = e.next

@@ -1,6 +1,9 @@
 package compact
 
-import "github.com/gregorbroker/gregor/protocol/ids"
+import (
+	"github.com/gregorbroker/gregor/protocol/batch"
+	"github.com/gregorbroker/gregor/protocol/ids"
+)
 
 // maxSupersededSpan is a number of offsets. It limits the bits to 8 MiB.
 const maxSupersededSpan = 1 << 26
@@ -9,27 +12,19 @@ const maxSupersededSpan = 1 << 26
 // hashes, and does not decompress a batch that loses all records.
 type superseded struct {
 	first ids.Offset
-	span  ids.Offset // other offsets than [first, first+span) need the key map
-	bits  []uint64
+	span  ids.Offset // offsets outside [first, first+span) need the key map
+	bits  batch.Selection
 }
 
 func (s *superseded) covers(off ids.Offset) bool { return off >= s.first && off-s.first < s.span }
 
 func (s *superseded) add(off ids.Offset) {
-	if !s.covers(off) {
-		return
+	if s.covers(off) {
+		s.bits.Add(int32(off - s.first))
 	}
-	i := int(off - s.first)
-	for i>>6 >= len(s.bits) {
-		s.bits = append(s.bits, 0)
-	}
-	s.bits[i>>6] |= 1 << (i & 63)
 }
 
-func (s *superseded) has(off ids.Offset) bool {
-	i := int(off - s.first)
-	return s.covers(off) && i>>6 < len(s.bits) && s.bits[i>>6]&(1<<(i&63)) != 0
-}
+func (s *superseded) has(off ids.Offset) bool { return s.covers(off) && s.bits.Has(int32(off-s.first)) }
 
 // hasAll reports whether the offsets [first, last] are all marked.
 func (s *superseded) hasAll(first, last ids.Offset) bool {
