@@ -293,14 +293,14 @@ func TestChaosOutageOutlastsTimeouts(t *testing.T) {
 
 func TestChaosKeepsAFaultPendingForARareRequest(t *testing.T) {
 	slow.Test(t, "each case runs a cluster for minutes")
-	for want, patience := range map[string]time.Duration{`^passed`: time.Hour, `^failed \[never-came-back`: time.Minute} {
+	for want, timeout := range map[string]time.Duration{`^passed`: time.Hour, `^failed \[never-came-back`: time.Minute} {
 		runAs(t, want, func(t *testing.T) {
 			o := chaos.Options{Duration: 2 * time.Minute, Restart: func(context.Context) {}}
 			o.Required = []string{chaos.RequireFaults}
 			wantReport(t, underChaos(t, o, func(a chaosApp) {
 				cl := a.connect()
 				for n := 0; sleep.For(a.ctx, 25*time.Second); n++ {
-					givesUp := time.AfterFunc(patience, cl.Close)
+					givesUp := time.AfterFunc(timeout, cl.Close)
 					cl.ProduceSync(a.ctx, kgo.StringRecord(strconv.Itoa(n)))
 					if !givesUp.Stop() {
 						<-a.ctx.Done()

@@ -26,7 +26,7 @@ import (
 
 func TestMain(m *testing.M) { rig.Main(m) }
 
-// site is a secured cluster and a folder. The user admin is a super user, and ci has no rights at first.
+// site is a secured cluster and a folder. The user admin is a super user, and ci has only the rights that a test grants.
 type site struct {
 	*rig.Rig
 	dir string

@@ -30,7 +30,8 @@ func allows(a archive.ACL) bool { return a.Permission == int8(kmsg.ACLPermission
 
 func isOnCluster(a archive.ACL) bool { return a.Resource == int8(kmsg.ACLResourceTypeCluster) }
 
-// protectedPrincipals must guess the caller if it has a certificate or a token. Whoever prunes ACLs has ALTER on the cluster.
+// protectedPrincipals returns the principals that keep their access. A certificate or a token hides the caller's name.
+// Then all principals with ALTER on the cluster are protected, because pruning ACLs needs that right.
 func protectedPrincipals(present []archive.ACL, caller string) map[string]bool {
 	protected := transfer.VitalPrincipals(present)
 	protected[nodePrincipal] = true

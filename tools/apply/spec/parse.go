@@ -197,8 +197,12 @@ func parseQuota(e *entry) Quota {
 		DefaultUser: e.isTrue("defaultUser"), DefaultClientID: e.isTrue("defaultClientId"), DefaultIP: e.isTrue("defaultIp")}
 	entity := q.Entity()
 	_, hasIP := entity["ip"]
-	hasNameAndDefault := q.User != nil && q.DefaultUser || q.ClientID != nil && q.DefaultClientID || q.IP != nil && q.DefaultIP
-	if len(entity) == 0 || hasIP && len(entity) > 1 || hasNameAndDefault {
+	combinesIP := hasIP && len(entity) > 1
+	hasTwoUsers := q.User != nil && q.DefaultUser
+	hasTwoClients := q.ClientID != nil && q.DefaultClientID
+	hasTwoIPs := q.IP != nil && q.DefaultIP
+	hasNameAndDefault := hasTwoUsers || hasTwoClients || hasTwoIPs
+	if len(entity) == 0 || combinesIP || hasNameAndDefault {
 		e.fail("", "it is not clear whom this quota limits: name a user, a clientId or both, or only an ip")
 	}
 	for _, key := range slices.Sorted(maps.Keys(q.Config)) {
