@@ -117,6 +117,25 @@ func TestFailedGrantRevokesNothing(t *testing.T) {
 	}
 }
 
+func TestCallerCanRunAgain(t *testing.T) {
+	s := start(t, 1)
+	const (
+		resources = "topics: [{name: t}]\nqueues: [{name: q, topics: t}]\n"
+		deny      = resources + "acls: [{principal: 'User:*', operations: all, topic: t, permission: deny}]"
+	)
+	s.expect("Applied", "admin", resources+`acls:
+- {principal: User:ci, operations: alter, cluster: true}
+- {principal: 'User:*', operations: all, topic: '*'}
+- {principal: 'User:*', operations: all, group: q}
+- {principal: 'User:*', operations: all, group: unused}`, "--execute")
+	s.expect("f.yaml:3: DENY User:* ALL on TOPIC t could lock out User:ci", "ci", deny, "--execute")
+	s.expect("Applied 1 change", "ci", resources+"acls: []", "--execute", "--prune=acls", "--scope=*")
+	s.expect("ALLOW User:* ALL on GROUP q is not pruned", "ci", resources+"acls: []", "--prune=acls", "--scope=*")
+	s.expect("No changes", "ci", resources, "--check")
+	s.expect("Applied 1 change", "admin", deny, "--execute") // a super user loses nothing
+	s.expect("No changes", "admin", deny, "--check")
+}
+
 // The user admin compares the stored keys. The user ci must try to log in, as on Apache Kafka.
 func TestPasswordFollowsItsFileUnlessItWasSetManually(t *testing.T) {
 	s := start(t, 1)

@@ -52,21 +52,9 @@ type reader struct {
 
 // readState reads only what the file concerns, so that a team needs no rights beyond its own topics.
 func (r *Run) readState(ctx context.Context, f *spec.File) (*plan.State, error) {
-	topics := []string{}
-	var queues []string
-	for _, t := range f.Topics {
-		topics = append(topics, t.Name)
-	}
-	for _, q := range f.Queues {
-		queues = append(queues, q.Name)
-		topics = append(topics, q.Topics...)
-		if name := q.Config[prop.ErrorsDeadletterqueueTopicName.Name()]; name != "" {
-			topics = append(topics, name)
-		}
-	}
 	in := &reader{Run: r}
 	prunes := func(kind string) bool { return slices.Contains(r.Prune, kind) }
-	errs := []error{in.readTopics(ctx, topics), in.readQueues(ctx, queues)}
+	errs := []error{in.readTopics(ctx, plan.TopicNames(f)), in.readQueues(ctx, plan.QueueNames(f))}
 	if len(f.Users) > 0 || prunes(plan.Users) {
 		errs = append(errs, in.readUsers(ctx, f.Users))
 	}
@@ -75,7 +63,7 @@ func (r *Run) readState(ctx context.Context, f *spec.File) (*plan.State, error) 
 	}
 	prunesAccess := prunes(plan.ACLs) || prunes(plan.Users) || prunes(plan.Quotas) // the ACLs show whom to protect
 	if len(f.ACLs) > 0 || prunesAccess {
-		errs = append(errs, in.readACLs(ctx))
+		errs = append(errs, in.readACLs(ctx), in.readCallerOperations(ctx))
 	}
 	in.state.NodesMayUseScram = prunes(plan.Users) && nodesMayUseScram(ctx, r.Client)
 	return &in.state, errors.Join(errs...)
@@ -147,6 +135,11 @@ func (r *reader) readACLs(ctx context.Context) (err error) {
 		return nil
 	}
 	return during("read the ACLs", err)
+}
+
+func (r *reader) readCallerOperations(ctx context.Context) (err error) {
+	r.state.CallerOperations, err = admin.ClusterOperations(ctx, r.Client)
+	return during("read the rights of this user", err)
 }
 
 func (r *reader) readQuotas(ctx context.Context) (err error) {

@@ -35,6 +35,11 @@ cluster or on *. Pruning keeps these, with a warning:
   users that no ACL names, if the nodes may use SCRAM, because brokers do not reveal their super users
 It also keeps the settings of a reassignment or a mirror, and errors.deadletterqueue.group.enable.
 
+Those principals keep their rights to administer the cluster, and the caller keeps DESCRIBE and DESCRIBE_CONFIGS
+on the topics and queues of the files. A new DENY of such a right is an error, for any host. An ALLOW that is
+needed for one is not pruned. The caller counts as a super user if it is node, or has more rights on the cluster
+than the ACLs grant. Rights that come from allow.everyone.if.no.acl.found are not protected.
+
 Passwords are compared with the stored keys if the caller has ALTER and CLUSTER_ACTION on a cluster of gregor.
 Otherwise the command logs in as each user, so a changed password causes failed logins in the broker's log.
 If the listener has no SCRAM either, each run sets the passwords again, and --check reports a difference.`

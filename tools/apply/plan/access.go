@@ -39,8 +39,7 @@ func protectedPrincipals(present []archive.ACL, caller string) map[string]bool {
 	protected[userPrefix+caller] = caller != ""
 	for _, a := range present {
 		administers := allows(a) && isOnCluster(a) && a.Operation == int8(kmsg.ACLOperationAlter)
-		mayBeCaller := caller == "" || a.Principal == everybody
-		if administers && mayBeCaller {
+		if administers && caller == "" {
 			protected[a.Principal] = true
 		}
 	}
@@ -133,10 +132,10 @@ func (p *planner) planACLs() {
 	for _, a := range p.state.ACLs {
 		exists[a] = true
 	}
-	var declared []archive.ACL
+	declared := map[archive.ACL]spec.Position{}
 	for _, entry := range p.file.ACLs {
 		for _, a := range entry.Bindings() {
-			declared = append(declared, a)
+			declared[a] = entry.At
 			if !exists[a] {
 				p.checkACL(entry, a)
 				p.NewACLs = append(p.NewACLs, a)
@@ -144,19 +143,30 @@ func (p *planner) planACLs() {
 			}
 		}
 	}
-	for _, a := range transfer.ACLsWithout(p.state.ACLs, declared) {
+	p.pruneACLs(declared)
+}
+
+func (p *planner) pruneACLs(declared map[archive.ACL]spec.Position) {
+	var undeclared []archive.ACL
+	for _, a := range transfer.ACLsWithout(p.state.ACLs, slices.Collect(maps.Keys(declared))) {
 		owner := a.Name // the team of a resource decides who may use it
 		if isOnCluster(a) {
 			owner = ""
 		}
-		switch {
-		case !p.prunes(ACLs, owner):
-		case allows(a) && p.protected[a.Principal]:
-			p.warnOfKept("ACL "+transfer.ACLText(a), "gregor acl remove")
-		default:
-			p.RemovedACLs = append(p.RemovedACLs, a)
-			p.show(Change{Action: Remove, Kind: "acl", Name: transfer.ACLText(a)})
+		if p.prunes(ACLs, owner) {
+			undeclared = append(undeclared, a)
 		}
+	}
+	// The file does not show what else a protected principal does, so its own grants are always kept.
+	isProtected := func(a archive.ACL) bool { return allows(a) && p.protected[a.Principal] }
+	needed := p.preventLockout(slices.DeleteFunc(slices.Clone(undeclared), isProtected), declared)
+	for _, a := range undeclared {
+		if isProtected(a) || needed[a] {
+			p.warnOfKept("ACL "+transfer.ACLText(a), "gregor acl remove")
+			continue
+		}
+		p.RemovedACLs = append(p.RemovedACLs, a)
+		p.show(Change{Action: Remove, Kind: "acl", Name: transfer.ACLText(a)})
 	}
 }
 
@@ -169,8 +179,6 @@ func (p *planner) checkACL(entry spec.ACL, a archive.ACL) {
 	switch {
 	case a.Host != "*" && !authz.ParseHosts(a.Host).IsValid():
 		p.problems.Add(entry.At.Of("host"), "the host %s matches no client: write an IP address or a range", a.Host)
-	case p.locksOut(a):
-		p.problems.Add(entry.At, "%s could lock out the nodes or this command: remove it, or use 'gregor acl deny'", transfer.ACLText(a))
 	case isWrongOperation:
 		p.warn(entry.At.Sprintf("%s has no effect: remove that operation", transfer.ACLText(a)))
 	case strings.Contains(a.Name, "*") && !isWildcard:
@@ -178,21 +186,6 @@ func (p *planner) checkACL(entry spec.ACL, a archive.ACL) {
 	case !strings.HasPrefix(a.Principal, userPrefix) && !principal.IsGroup(a.Principal):
 		p.warn(entry.At.Sprintf("%s may match nobody: begin it with exactly User: or Group:", a.Principal))
 	}
-}
-
-// locksOut reports whether a new ACL overrides a right on the cluster that a protected principal has.
-func (p *planner) locksOut(added archive.ACL) bool {
-	if allows(added) || !isOnCluster(added) {
-		return false
-	}
-	const all = int8(kmsg.ACLOperationAll)
-	return slices.ContainsFunc(p.state.ACLs, func(a archive.ACL) bool {
-		isNeeded := allows(a) && isOnCluster(a) && p.protected[a.Principal]
-		hitsPrincipal := added.Principal == everybody || added.Principal == a.Principal
-		hitsImplied := added.Operation == int8(kmsg.ACLOperationDescribe) && a.Operation == int8(kmsg.ACLOperationAlter)
-		hitsOperation := added.Operation == all || a.Operation == all || added.Operation == a.Operation || hitsImplied
-		return isNeeded && hitsPrincipal && hitsOperation
-	})
 }
 
 func (p *planner) planQuotas() {

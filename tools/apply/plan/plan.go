@@ -26,6 +26,8 @@ type State struct {
 	Quotas []archive.Quota
 
 	LacksAuthorizer bool
+	// CallerOperations has bit n set if the brokers allow the caller operation n on the cluster.
+	CallerOperations int32
 	// NodesMayUseScram is false if the nodes are known to authenticate in another way.
 	NodesMayUseScram bool
 }

@@ -14,6 +14,29 @@ import (
 	"github.com/gregorbroker/gregor/tools/apply/spec"
 )
 
+// TopicNames returns the topics that a plan for the file must read. A name can occur twice. The result is not nil.
+func TopicNames(f *spec.File) []string {
+	names := []string{}
+	for _, t := range f.Topics {
+		names = append(names, t.Name)
+	}
+	for _, q := range f.Queues {
+		names = append(names, q.Topics...)
+		if name := q.Config[letterTopicKey]; name != "" {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// QueueNames returns the queues that a plan for the file must read.
+func QueueNames(f *spec.File) (names []string) {
+	for _, q := range f.Queues {
+		names = append(names, q.Name)
+	}
+	return names
+}
+
 func (p *planner) planTopics() {
 	// The controller compares a new name only with the topics that exist, so its validation misses a collision of two new ones.
 	newNames := map[string]spec.Topic{}
