@@ -198,6 +198,22 @@ func TestQueueStartsWhereItIsDeclared(t *testing.T) {
 	s.expect("Applied 3 changes", "admin", file, "--execute")
 }
 
+func TestQueueWithWorkersIsCheckedFirst(t *testing.T) {
+	s := start(t, 1)
+	s.expect("Applied", "admin", "topics: [{name: a}]\nqueues: [{name: q, topics: a}]", "--execute")
+	s.Must(s.Client.ProduceSync(s.Ctx, &kgo.Record{Topic: "a"}).FirstErr())
+	worker := s.NewClient(kgo.ShareGroup("q"), kgo.ConsumeTopics("a"))
+	s.Must(worker.PollFetches(s.Ctx).Err())
+	before := s.export()
+	const file = "topics: [{name: a}, {name: b}]\nqueues: [{name: q, topics: [a, b]}]"
+	s.expect("f.yaml:2: the queue q has running workers", "admin", file, "--execute")
+	if after := s.export(); after != before {
+		t.Fatalf("the cluster has changed:\n%s", after)
+	}
+	worker.Close()
+	s.expect("Applied 2 changes", "admin", file, "--execute")
+}
+
 func TestFolderAsPeopleSaveIt(t *testing.T) {
 	dir := t.TempDir()
 	save(t, dir, "a.YML", "\ufefftopics:\r\n- name: a\r\n")

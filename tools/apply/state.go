@@ -114,18 +114,27 @@ func (r *reader) readQueues(ctx context.Context, names []string) error {
 	r.state.Queues = map[string]plan.Queue{}
 	settings := transfer.ReadGroupSettings(ctx, r.Client, names)
 	offsets := share.AskOffsets(ctx, r.Client, names...)
+	groups := share.AskGroups(ctx, r.Client, names)
 	for _, name := range names {
 		err := cmp.Or(settings[name].Err, offsets[name].Err)
 		if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
 			return fmt.Errorf("queue %s: %w", human.Text(name), err)
 		}
 		q := plan.Queue{Settings: settings[name]}
+		q.HasWorkers = hasWorkers(groups[name])
 		for _, t := range offsets[name].Topics {
 			q.Topics = append(q.Topics, t.Topic)
 		}
 		r.state.Queues[name] = q
 	}
 	return nil
+}
+
+func hasWorkers(g share.Description) bool {
+	if g.Err != nil {
+		return errors.Is(g.Err, kerr.TopicAuthorizationFailed) // a worker reads a topic that this user may not describe
+	}
+	return len(g.Members) > 0
 }
 
 func (r *reader) readACLs(ctx context.Context) (err error) {

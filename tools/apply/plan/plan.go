@@ -42,6 +42,7 @@ type Topic struct {
 type Queue struct {
 	Topics []string
 	transfer.Settings
+	HasWorkers bool
 }
 
 // User is an existing user.

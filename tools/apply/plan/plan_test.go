@@ -52,7 +52,10 @@ func TestTopicsAndQueues(t *testing.T) {
 			"vendor": {1, 1, with("vendor.type", "x")},
 			"copy":   {1, 1, with("gregor.mirror.source", "a")},
 		},
-		Queues: map[string]Queue{"q": {[]string{"t"}, with("share.isolation.level", "read_uncommitted")}},
+		Queues: map[string]Queue{
+			"q":    {Topics: []string{"t"}, Settings: with("share.isolation.level", "read_uncommitted")},
+			"busy": {Topics: []string{"t"}, HasWorkers: true},
+		},
 	}
 	for _, c := range [][2]string{
 		{"topics: [{name: t}]", ""}, // inherited values, the throttle of a reassignment, and undeclared topics stay
@@ -73,6 +76,8 @@ func TestTopicsAndQueues(t *testing.T) {
 		{"topics: [{name: copy, partitions: 2}]", "f:1: a mirror or a restore manages…"},
 		{"queues: [{name: q, topics: t}]", "~ queue q: share.isolation.level read_uncommitted -> read_committed"},
 		{"queues: [{name: q, topics: t, config: {gregor.share.order.max.records: 2}}]", "f:1: gregor.share.order.block.enable and…"},
+		{"queues: [{name: busy, topics: t, config: {share.delivery.count.limit: 3}}]", "+ queue busy: share.delivery.count.limit 3"},
+		{"{topics: [{name: new}], queues: [{name: busy, topics: [t, new]}]}", "f:1: the queue busy has running workers…"},
 		{"queues: [{name: q, topics: none}]", "f:1: there is no topic none…"},
 		{"queues: [{name: q, topics: t, config: {errors.deadletterqueue.topic.name: kept}}]", "f:1: kept is no dead-letter topic…"},
 	} {

@@ -124,6 +124,9 @@ func (p *planner) planQueue(q spec.Queue, declared map[string]*spec.Topic) {
 		change.Topics = append(change.Topics, topic)
 		p.show(Change{Action: Add, Kind: "queue", Name: q.Name, Key: "topic", New: topic})
 	}
+	if present.HasWorkers && len(change.Topics) > 0 { // brokers set start offsets only for a group without members
+		p.problems.Add(q.At.Of("topics"), "the queue %s has running workers: stop them, or list %s here after they have subscribed to it", q.Name, change.Topics[0])
+	}
 	r := resource{kind: queueKind, name: q.Name, at: q.At, present: present.Settings, isNew: len(present.Topics) == 0}
 	edit := p.planSettings(r, p.withQueueDefaults(q, present.Own))
 	p.checkOrder(edit, present.Own)
