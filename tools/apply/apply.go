@@ -58,7 +58,7 @@ func (r *Run) Plan(ctx context.Context, f *spec.File) (*plan.Plan, error) {
 // checkClusterRights covers the steps that are not validated.
 func (r *Run) checkClusterRights(ctx context.Context, p *plan.Plan) error {
 	var needed int32
-	if len(p.Passwords)+len(p.RemovedUsers)+len(p.NewACLs)+len(p.RemovedACLs) > 0 {
+	if len(p.Passwords)+len(p.RemovedCredentials)+len(p.RemovedUsers)+len(p.NewACLs)+len(p.RemovedACLs) > 0 {
 		needed |= 1 << kmsg.ACLOperationAlter
 	}
 	if len(p.RemovedQuotas) > 0 {
@@ -79,7 +79,9 @@ func (r *Run) Execute(ctx context.Context, p *plan.Plan) error {
 	s := &sender{Run: r, plan: p}
 	// Users are removed before their ACLs, because a repeated run may take a user without ACLs for a super user.
 	// The caller's password is last, because new connections fail from then on.
-	steps := slices.Concat(s.validatedSteps(), []step{s.addACLs, s.setOtherPasswords, s.removeUsers, s.removeQuotas, s.removeACLs, s.setOwnPassword})
+	steps := slices.Concat(s.validatedSteps(), []step{
+		s.addACLs, s.setOtherPasswords, s.removeCredentials, s.removeUsers, s.removeQuotas, s.removeACLs, s.setOwnPassword,
+	})
 	for _, step := range steps {
 		err := step(ctx)
 		if err = errors.Join(s.problems.Err(), err); err != nil {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -166,6 +167,20 @@ func TestPasswordFollowsItsFileUnlessItWasSetManually(t *testing.T) {
 	s.expect("Applied 2 changes", "ci", "users: [{name: ci, passwordFile: manual}, {name: z, passwordFile: manual}]", "--execute")
 	s.expect("f.yaml:1: passwordFile of a: ", "admin", "users: [{name: a, passwordFile: secret}]")
 	s.expect("f.yaml:1: passwordEnv of a: it is empty or not set", "admin", "users: [{name: a, passwordEnv: secret}]")
+}
+
+func TestNarrowedMechanismStopsWorking(t *testing.T) {
+	s := start(t, 1)
+	save(t, s.dir, "password", "secret")
+	s.expect("Applied", "admin", "users: [{name: app, passwordFile: password}]", "--execute")
+	const narrowed = "users: [{name: app, mechanisms: SCRAM-SHA-512}]"
+	s.expect("- user app: mechanism SCRAM-SHA-256", "admin", narrowed, "--execute")
+	s.expect("No changes", "admin", narrowed)
+	if _, err := s.as("app", "secret").Dialer.Dial(s.Ctx, s.Addr(1)); !errors.Is(err, kerr.SaslAuthenticationFailed) {
+		t.Errorf("a login with SCRAM-SHA-256 returns %v", err)
+	}
+	s.Must(s.NewClient(kgo.SASL(rig.Scram512("app", "secret"))).Ping(s.Ctx))
+	s.expect("admin keeps SCRAM-SHA-256", "admin", "users: [{name: admin, mechanisms: SCRAM-SHA-512}]", "--execute")
 }
 
 // A reassignment adds replicas for a while, and a broker that is down must not prevent a shorter retention.

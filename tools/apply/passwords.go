@@ -161,3 +161,21 @@ func (s *sender) setCredentials(ctx context.Context, mechanism string, list []pl
 	}
 	return nil
 }
+
+// removeCredentials names each user once, because a user keeps one of the two mechanisms.
+func (s *sender) removeCredentials(ctx context.Context) error {
+	for some := range slices.Chunk(s.plan.RemovedCredentials, usersPerRequest) {
+		var deletions []kadm.DeleteSCRAM
+		for _, c := range some {
+			deletions = append(deletions, kadm.DeleteSCRAM{User: c.User, Mechanism: user.Mechanisms[c.Mechanism]})
+		}
+		results, err := user.Alter(ctx, s.Client, deletions, nil)
+		if err != nil {
+			return during("remove credentials", err)
+		}
+		for _, c := range some {
+			s.record(c.At, during("user "+c.User, admin.ResultOf(results, c.User)))
+		}
+	}
+	return nil
+}

@@ -65,7 +65,8 @@ func (g generator) topicsAndQueues() string {
 func (g generator) access() string {
 	users := []string{"{name: admin}"}
 	for _, name := range g.some("007", `"a=b, c"`) {
-		users = append(users, fmt.Sprintf("{name: %s, passwordFile: password%d}", name, g.IntN(2)))
+		keys := append(g.some("mechanisms: SCRAM-SHA-256|SCRAM-SHA-512"), "name: "+name)
+		users = append(users, fmt.Sprintf("{%s, passwordFile: password%d}", commas(keys), g.IntN(2)))
 	}
 	var acls, quotas []string
 	for _, who := range g.some("User:007", `"User:*"`, `"User:CN=a,O=b"`) {
@@ -113,6 +114,7 @@ func interrupt(p *plan.Plan, random *rand.Rand) {
 			delete(password.Iterations, spec.Mechanisms[1])
 		}
 	}
+	shorten(&p.RemovedCredentials, &left)
 	shorten(&p.RemovedUsers, &left)
 	shorten(&p.RemovedQuotas, &left)
 	shorten(&p.RemovedACLs, &left)

@@ -61,18 +61,34 @@ func (r *Run) readState(ctx context.Context, f *spec.File) (*plan.State, error) 
 	if len(f.Quotas) > 0 || prunes(plan.Quotas) {
 		errs = append(errs, in.readQuotas(ctx))
 	}
-	prunesAccess := prunes(plan.ACLs) || prunes(plan.Users) || prunes(plan.Quotas) // the ACLs show whom to protect
-	if len(f.ACLs) > 0 || prunesAccess {
+	mayRemoveCredentials := prunes(plan.Users) || in.hasUndeclaredMechanism(f.Users)
+	mayRevoke := mayRemoveCredentials || prunes(plan.ACLs) || prunes(plan.Quotas) // the ACLs show whom to protect
+	if len(f.ACLs) > 0 || mayRevoke {
 		errs = append(errs, in.readACLs(ctx), in.readCallerOperations(ctx))
 	}
-	in.state.NodesMayUseScram = prunes(plan.Users) && nodesMayUseScram(ctx, r.Client)
+	if mayRemoveCredentials {
+		in.state.NodeMechanisms = nodeMechanisms(ctx, r.Client)
+	}
 	return &in.state, errors.Join(errs...)
 }
 
-func nodesMayUseScram(ctx context.Context, cl *kgo.Client) bool {
+func (r *reader) hasUndeclaredMechanism(declared []spec.User) bool {
+	for _, u := range declared {
+		for mechanism := range r.state.Users[u.Name].Iterations {
+			if u.Mechanisms != nil && !slices.Contains(u.Mechanisms, mechanism) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// nodeMechanisms returns all SCRAM mechanisms if the brokers do not show their settings.
+func nodeMechanisms(ctx context.Context, cl *kgo.Client) []string {
 	settings := acl.BrokerSettings(ctx, cl)
-	mechanisms := settings[prop.SASLMechanismInterBrokerProtocol.Name()] + settings[prop.SASLMechanismControllerProtocol.Name()]
-	return mechanisms == "" || strings.Contains(mechanisms, "SCRAM")
+	used := settings[prop.SASLMechanismInterBrokerProtocol.Name()] + settings[prop.SASLMechanismControllerProtocol.Name()]
+	isUnused := func(mechanism string) bool { return used != "" && !strings.Contains(used, mechanism) }
+	return slices.DeleteFunc(slices.Clone(spec.Mechanisms), isUnused)
 }
 
 // readTopics reads all topics if names is nil.

@@ -40,6 +40,9 @@ on the topics and queues of the files. A new DENY of such a right is an error, f
 needed for one is not pruned. The caller counts as a super user if it is node, or has more rights on the cluster
 than the ACLs grant. Rights that come from allow.everyone.if.no.acl.found are not protected.
 
+A user with mechanisms loses its other credential, also without --prune. The credential is kept, with a warning,
+if the nodes may use it, or if it is the caller's and the caller does not log in with a declared mechanism.
+
 Passwords are compared with the stored keys if the caller has ALTER and CLUSTER_ACTION on a cluster of gregor.
 Otherwise the command logs in as each user, so a changed password causes failed logins in the broker's log.
 If the listener has no SCRAM either, each run sets the passwords again, and --check reports a difference.`
@@ -105,6 +108,8 @@ func (f *applyFlags) run(cmd *cobra.Command, paths []string) error {
 		return err
 	}
 	r := &apply.Run{Options: plan.Options{Prune: f.prune, Scope: f.scope, Caller: f.caller()}, DryRun: command.DryRun(cmd)}
+	mechanism, _ := f.cluster.Property("sasl.mechanism") // Open reports the error
+	r.CallerMechanism = strings.ToUpper(mechanism)
 	if r.Dialer, err = f.cluster.Dialer(); err != nil {
 		return err
 	}

@@ -52,13 +52,9 @@ func (p *planner) planUsers() {
 		declared[u.Name] = true
 		p.planUser(u)
 	}
-	hasACL := map[string]bool{}
-	for _, a := range p.state.ACLs {
-		hasACL[a.Principal] = true
-	}
 	for _, name := range slices.Sorted(maps.Keys(p.state.Users)) {
 		// Brokers do not reveal their super users, which need no ACL.
-		mayBeNode := p.state.NodesMayUseScram && !hasACL[userPrefix+name]
+		mayBeNode := len(p.state.NodeMechanisms) > 0 && !p.hasACL[userPrefix+name]
 		switch {
 		case declared[name] || !p.prunes(Users, name):
 		case p.protected[userPrefix+name] || mayBeNode:
@@ -75,6 +71,37 @@ func (p *planner) warnOfKept(what, command string) {
 }
 
 func (p *planner) planUser(u spec.User) {
+	present := p.state.Users[u.Name].Iterations
+	iterations := p.planPassword(u)
+	lacks := func(mechanism string) bool { return present[mechanism] == 0 && iterations[mechanism] == 0 }
+	for _, mechanism := range slices.Sorted(maps.Keys(present)) {
+		switch {
+		case u.Mechanisms == nil || slices.Contains(u.Mechanisms, mechanism):
+		case slices.ContainsFunc(u.Mechanisms, lacks):
+			p.warn(u.At.Sprintf("%s keeps %s until it has a password for the declared mechanism", u.Name, mechanism))
+		case p.needsCredential(u, mechanism):
+			p.warn(u.At.Sprintf("%s keeps %s, because the nodes or this command may authenticate with it: declare it", u.Name, mechanism))
+		default:
+			delete(iterations, mechanism) // the caller's password is set after the removal
+			p.RemovedCredentials = append(p.RemovedCredentials, Credential{u.At, u.Name, mechanism})
+			p.show(Change{Action: Remove, Kind: "user", Name: u.Name, Key: "mechanism", Old: mechanism})
+		}
+	}
+}
+
+// needsCredential reports whether the caller or the nodes may authenticate with an undeclared mechanism of a user.
+// A login with PLAIN can depend on either credential, so the caller must use a declared mechanism.
+func (p *planner) needsCredential(u spec.User, mechanism string) bool {
+	who := userPrefix + u.Name
+	mayBeCaller := u.Name == p.Caller || p.Caller == "" && p.protected[who]
+	callerNeedsIt := mayBeCaller && !slices.Contains(u.Mechanisms, p.CallerMechanism)
+	isNode := who == nodePrincipal || p.vital[who]
+	mayBeNode := !p.hasACL[who] && slices.Contains(p.state.NodeMechanisms, mechanism)
+	return callerNeedsIt || isNode || mayBeNode
+}
+
+// planPassword returns the Iterations of the Password that it adds to the plan, or nil if it adds none.
+func (p *planner) planPassword(u spec.User) map[string]int32 {
 	present, exists := p.state.Users[u.Name]
 	mechanisms := u.Mechanisms
 	if mechanisms == nil && u.Password != "" {
@@ -91,30 +118,31 @@ func (p *planner) planUser(u spec.User) {
 	switch {
 	case u.Password == "" && lacksCredential:
 		p.problems.Add(u.At, "the user %s needs a password: add passwordFile or passwordEnv", u.Name)
-		return
+		return nil
 	case u.Password == "", present.Password == Same && present.IsRotating:
-		return
+		return nil
 	case !exists:
 		p.checkUserName(u.At, u.Name)
 		change.Action, change.Key = Add, ""
 	case u.KeepManualPassword && mayBeManual:
 		p.warn(u.At.Sprintf("%s keeps a password that may have been set manually: set the declared one with 'gregor user set-password'", u.Name))
-		return
+		return nil
 	case present.Password == Unknown:
 		p.warn(u.At.Sprintf("the password of %s cannot be compared, so each run sets it: connect to a listener with SCRAM", u.Name))
 	case present.Password == Different:
 	case lacksCredential:
-		change.Key, change.New = "mechanisms", strings.Join(slices.Sorted(maps.Keys(iterations)), ",")
+		change.Key, change.New = "mechanisms", strings.Join(slices.Sorted(slices.Values(mechanisms)), ",")
 	case u.KeepManualPassword && present.IsManual:
 		change.Key, change.Old, change.New = "password source", "manual", "file"
 	default:
-		return
+		return nil
 	}
 	if password := string(u.Password); strings.TrimSpace(password) != password {
 		p.warn(u.At.Sprintf("the password of %s begins or ends with a space: remove that, unless the clients send it too", u.Name))
 	}
 	p.show(change)
 	p.Passwords = append(p.Passwords, Password{u, iterations})
+	return iterations
 }
 
 func (p *planner) checkUserName(at spec.Position, name string) {

@@ -54,6 +54,6 @@ func TestLockout(t *testing.T) {
 			s.ACLs = append(s.ACLs, a.Bindings()...)
 		}
 		f := parse(t, "topics: [{name: t}]\nqueues: [{name: q, topics: t}]\nacls:"+c.declared)
-		expect(t, name, outcome(f, s, Options{[]string{ACLs}, []string{Everything}, c.caller}), c.want)
+		expect(t, name, outcome(f, s, Options{Prune: []string{ACLs}, Scope: []string{Everything}, Caller: c.caller}), c.want)
 	}
 }

@@ -28,8 +28,8 @@ type State struct {
 	LacksAuthorizer bool
 	// CallerOperations has bit n set if the brokers allow the caller operation n on the cluster.
 	CallerOperations int32
-	// NodesMayUseScram is false if the nodes are known to authenticate in another way.
-	NodesMayUseScram bool
+	// NodeMechanisms are the SCRAM mechanisms with which the nodes may authenticate.
+	NodeMechanisms []string
 }
 
 // Topic is an existing topic.
@@ -79,6 +79,8 @@ type Options struct {
 	Prune  []string // kinds
 	Scope  []string // prefixes of names, or Everything
 	Caller string   // the user who applies the file; "" if it is not known
+	// CallerMechanism is the caller's SASL mechanism; "" if it is not known.
+	CallerMechanism string
 }
 
 // prunes reports whether an undeclared thing is removed. The name is "" for a thing that belongs to no team.
@@ -129,6 +131,7 @@ type Plan struct {
 	Queues                 []QueueChange
 	Passwords              []Password
 	RemovedUsers           []string
+	RemovedCredentials     []Credential
 	NewACLs, RemovedACLs   []archive.ACL
 	Quotas                 []QuotaChange
 	RemovedQuotas          []archive.Quota
@@ -152,6 +155,12 @@ type Password struct {
 	Iterations map[string]int32 // by mechanism
 }
 
+// Credential is the stored password of a user for one mechanism.
+type Credential struct {
+	At              spec.Position
+	User, Mechanism string
+}
+
 // QuotaChange sets limits of one entity.
 type QuotaChange struct {
 	At     spec.Position
@@ -167,6 +176,8 @@ type planner struct {
 	problems spec.Problems
 	// protected contains the principals that the nodes or the caller may be.
 	protected map[string]bool
+	vital     map[string]bool // the principals with CLUSTER_ACTION
+	hasACL    map[string]bool // the principals that an ACL names
 }
 
 // Make returns the plan, or an error with one line for each entry that the cluster cannot follow.
@@ -175,6 +186,11 @@ func Make(f *spec.File, s *State, o Options) (*Plan, error) {
 		return nil, err
 	}
 	p := &planner{Options: o, file: f, state: s, protected: protectedPrincipals(s.ACLs, o.Caller)}
+	p.vital = transfer.VitalPrincipals(s.ACLs)
+	p.hasACL = map[string]bool{}
+	for _, a := range s.ACLs {
+		p.hasACL[a.Principal] = true
+	}
 	for _, name := range f.Empty {
 		p.warn(name + " declares nothing: restore its entries, or leave it out")
 	}

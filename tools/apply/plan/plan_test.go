@@ -108,12 +108,12 @@ func TestPruningOfAccess(t *testing.T) {
 	)
 	s.Topics = map[string]Topic{"t": {}}
 	prune := func(text, scope, caller string) string {
-		return outcome(parse(t, text), s, Options{[]string{Users, ACLs, Quotas}, []string{scope}, caller})
+		return outcome(parse(t, text), s, Options{Prune: []string{Users, ACLs, Quotas}, Scope: []string{scope}, Caller: caller})
 	}
 	expect(t, "the grant of another team stays", prune(file, "shop.", "ci"), ofShop)
 	expect(t, "everything", prune(file, Everything, "ci"), "- user root\n"+ofShop+ofOthers)
 	expect(t, "a caller with a certificate", prune(file, Everything, ""), "- user root\n"+ofShop+ofOthers)
-	s.NodesMayUseScram = true
+	s.NodeMechanisms = spec.Mechanisms
 	expect(t, "root may be the nodes", prune(file, Everything, "ci"), ofShop+ofOthers)
 	for _, empty := range []string{"", "# nothing", "{users: [], acls: [], quotas: []}"} {
 		expect(t, empty, prune(empty, Everything, "ci"), "f:1: the file is empty…")
@@ -146,4 +146,34 @@ func TestPasswords(t *testing.T) {
 		expect(t, name+", kept", outcome(f, s, Options{}), c.wantIfKept)
 	}
 	expect(t, "new", outcome(parse(t, "users: [{name: u}]"), &State{}, Options{}), "f:1: the user u needs a password…")
+}
+
+func TestNarrowedMechanisms(t *testing.T) {
+	sha256, sha512 := spec.Mechanisms[0], spec.Mechanisms[1]
+	both := User{Iterations: map[string]int32{sha256: 4096, sha512: 4096}, Password: Same}
+	old := User{Iterations: map[string]int32{sha256: 4096}, Password: Same}
+	manual := User{Iterations: old.Iterations, Password: Different, IsManual: true}
+	const removed = "- user u: mechanism SCRAM-SHA-256"
+	for name, c := range map[string]struct {
+		user    string
+		present User
+		options Options
+		nodes   []string
+		want    string
+	}{
+		"narrowed":                          {"u", both, Options{}, nil, removed},
+		"replaced":                          {"u", old, Options{}, nil, "~ user u: mechanisms SCRAM-SHA-512\n" + removed},
+		"the only credential is manual":     {"u", manual, Options{}, nil, ""},
+		"the caller uses it":                {"u", both, Options{Caller: "u", CallerMechanism: sha256}, nil, ""},
+		"the caller uses PLAIN":             {"u", both, Options{Caller: "u", CallerMechanism: "PLAIN"}, nil, ""},
+		"the caller uses the other one":     {"u", both, Options{Caller: "u", CallerMechanism: sha512}, nil, removed},
+		"an unknown caller may be admin":    {"admin", both, Options{}, nil, ""},
+		"the nodes may use it":              {"u", both, Options{}, []string{sha256}, ""},
+		"the nodes use the other mechanism": {"u", both, Options{}, []string{sha512}, removed},
+		"node":                              {"node", both, Options{Caller: "admin"}, nil, ""},
+	} {
+		s := &State{Users: map[string]User{c.user: c.present}, NodeMechanisms: c.nodes}
+		u := spec.User{Name: c.user, Password: "secret", Mechanisms: []string{sha512}, KeepManualPassword: true}
+		expect(t, name, outcome(&spec.File{Users: []spec.User{u}}, s, c.options), c.want)
+	}
 }
