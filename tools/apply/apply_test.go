@@ -229,6 +229,29 @@ func TestQueueWithWorkersIsCheckedFirst(t *testing.T) {
 	s.expect("Applied 2 changes", "admin", file, "--execute")
 }
 
+// The topic dlq.b stands for one that was deleted, and then created again without its setting.
+func TestExportWithoutDeadLetterTopicsCanBeApplied(t *testing.T) {
+	s := start(t, 1)
+	s.expect("Applied", "admin", `topics:
+- {name: jobs}
+- {name: dlq.a, config: {errors.deadletterqueue.group.enable: true}}
+- {name: dlq.b, config: {errors.deadletterqueue.group.enable: true}}
+queues:
+- {name: a, topics: jobs, config: {errors.deadletterqueue.topic.name: dlq.a}}
+- {name: b, topics: jobs, config: {errors.deadletterqueue.topic.name: dlq.b}}`, "--execute")
+	complete := s.export()
+	_, err := s.Admin.DeleteTopics(s.Ctx, "dlq.a", "dlq.b")
+	s.Must(err)
+	s.CreateTopic("dlq.b", nil, []int32{1})
+	exported := s.export()
+	s.expect("No changes", "admin", exported, "--prune=settings", "--scope=*")
+
+	empty := start(t, 1)
+	empty.expect("+ topic dlq.a\n", "admin", exported, "--execute")
+	empty.expect("No changes", "admin", exported, "--prune=settings", "--scope=*")
+	empty.expect("No changes", "admin", complete)
+}
+
 func TestFolderAsPeopleSaveIt(t *testing.T) {
 	dir := t.TempDir()
 	save(t, dir, "a.YML", "\ufefftopics:\r\n- name: a\r\n")

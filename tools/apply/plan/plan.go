@@ -185,7 +185,7 @@ func Make(f *spec.File, s *State, o Options) (*Plan, error) {
 	if err := checkPruning(f, o); err != nil {
 		return nil, err
 	}
-	p := &planner{Options: o, file: f, state: s, protected: protectedPrincipals(s.ACLs, o.Caller)}
+	p := &planner{Options: o, file: withLetterTopics(f, s), state: s, protected: protectedPrincipals(s.ACLs, o.Caller)}
 	p.vital = transfer.VitalPrincipals(s.ACLs)
 	p.hasACL = map[string]bool{}
 	for _, a := range s.ACLs {

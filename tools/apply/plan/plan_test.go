@@ -53,8 +53,9 @@ func TestTopicsAndQueues(t *testing.T) {
 			"copy":   {1, 1, with("gregor.mirror.source", "a")},
 		},
 		Queues: map[string]Queue{
-			"q":    {Topics: []string{"t"}, Settings: with("share.isolation.level", "read_uncommitted")},
-			"busy": {Topics: []string{"t"}, HasWorkers: true},
+			"q":      {Topics: []string{"t"}, Settings: with("share.isolation.level", "read_uncommitted")},
+			"orphan": {Topics: []string{"t"}, Settings: with("errors.deadletterqueue.topic.name", "dlq.gone")},
+			"busy":   {Topics: []string{"t"}, HasWorkers: true},
 		},
 	}
 	for _, c := range [][2]string{
@@ -80,6 +81,9 @@ func TestTopicsAndQueues(t *testing.T) {
 		{"{topics: [{name: new}], queues: [{name: busy, topics: [t, new]}]}", "f:1: the queue busy has running workers…"},
 		{"queues: [{name: q, topics: none}]", "f:1: there is no topic none…"},
 		{"queues: [{name: q, topics: t, config: {errors.deadletterqueue.topic.name: kept}}]", "f:1: kept is no dead-letter topic…"},
+		{"queues: [{name: orphan, topics: t, config: {errors.deadletterqueue.topic.name: dlq.gone}}]", ""},
+		{"queues: [{name: orphan, topics: [t, lag], config: {errors.deadletterqueue.topic.name: dlq.gone}}]",
+			"+ topic dlq.gone\n+ topic dlq.gone: errors.deadletterqueue.group.enable true\n+ queue orphan: topic lag"},
 	} {
 		expect(t, c[0], outcome(parse(t, c[0]), s, Options{Prune: []string{Settings}, Scope: []string{Everything}}), c[1])
 	}

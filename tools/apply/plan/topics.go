@@ -37,6 +37,35 @@ func QueueNames(f *spec.File) (names []string) {
 	return names
 }
 
+// withLetterTopics returns a copy of the file that also declares the missing dead-letter topics of the queues that change.
+// A queue keeps the name of a deleted dead-letter topic, so an export can name a topic that it does not declare.
+func withLetterTopics(f *spec.File, s *State) *spec.File {
+	out := *f
+	out.Topics = slices.Clone(f.Topics)
+	for _, q := range f.Queues {
+		name := q.Config[letterTopicKey]
+		_, exists := s.Topics[name]
+		if name == "" || exists || !s.Queues[q.Name].needsLetterTopic(q) {
+			continue
+		}
+		i := slices.IndexFunc(out.Topics, func(t spec.Topic) bool { return t.Name == name })
+		if i < 0 {
+			i = len(out.Topics)
+			out.Topics = append(out.Topics, spec.Topic{At: q.At.Of(letterTopicKey), Name: name})
+		}
+		settings := map[string]string{takesLettersKey: "true"}
+		maps.Copy(settings, out.Topics[i].Config)
+		out.Topics[i].Config = settings
+	}
+	return &out
+}
+
+// needsLetterTopic reports whether the queue gets another dead-letter topic, or begins to read a topic.
+func (present Queue) needsLetterTopic(q spec.Queue) bool {
+	isNew := func(topic string) bool { return !slices.Contains(present.Topics, topic) }
+	return q.Config[letterTopicKey] != present.Own[letterTopicKey] || slices.ContainsFunc(q.Topics, isNew)
+}
+
 func (p *planner) planTopics() {
 	// The controller compares a new name only with the topics that exist, so its validation misses a collision of two new ones.
 	newNames := map[string]spec.Topic{}
@@ -130,7 +159,7 @@ func (p *planner) planQueue(q spec.Queue, declared map[string]*spec.Topic) {
 	r := resource{kind: queueKind, name: q.Name, at: q.At, present: present.Settings, isNew: len(present.Topics) == 0}
 	edit := p.planSettings(r, p.withQueueDefaults(q, present.Own))
 	p.checkOrder(edit, present.Own)
-	if name := edit.Set[letterTopicKey]; name != "" {
+	if name := q.Config[letterTopicKey]; name != "" && present.needsLetterTopic(q) {
 		p.checkLetterTopic(q, name, declared[name])
 	}
 	if !edit.isEmpty() {
