@@ -105,6 +105,21 @@ quotas: [{user: old, config: {request_percentage: 1}}]`, "--execute")
 	}
 }
 
+// A failed export leaves an empty file, which must not look like a cluster without drift, or like drift.
+func TestCheckRejectsAnEmptyFile(t *testing.T) {
+	s := start(t, 1)
+	valid := save(t, s.dir, "valid.yaml", "users: [{name: admin}]")
+	for _, empty := range []string{"", "# nothing\n", "topics: []"} {
+		for _, flags := range [][]string{{"--check"}, {"--check", valid}} {
+			_, err := s.apply("admin", empty, flags...)
+			_, isDrift := errors.AsType[child.StatusError](err)
+			if isDrift || !strings.Contains(fmt.Sprint(err), "f.yaml:1: the file is empty, so nothing is checked") {
+				t.Errorf("%q with %v returns %v", empty, flags, err)
+			}
+		}
+	}
+}
+
 func TestFailedGrantRevokesNothing(t *testing.T) {
 	s := start(t, 1)
 	s.expect("Applied", "admin", "acls: [{principal: User:old, operations: read, topic: t}]", "--execute")
