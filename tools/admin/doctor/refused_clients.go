@@ -49,7 +49,8 @@ func (r *Report) noteRefused(nodes string, byNode []extensions.RefusedClients) {
 	r.HasWarning = r.HasWarning || first.IsHarmful
 }
 
-// oldPasswords is a check that names the instances for which a rotation still waits.
+// oldPasswords is a check that names the instances for which a rotation still waits. The advice covers a cancellation
+// too, because only the directory of gregor init records one.
 func (r nodeChecks) oldPasswords() {
 	byUser := map[string][]string{}
 	for _, n := range r.nodes {
@@ -60,6 +61,7 @@ func (r nodeChecks) oldPasswords() {
 	for _, user := range slices.Sorted(maps.Keys(byUser)) {
 		instances := slices.Compact(slices.Sorted(slices.Values(byUser[user])))
 		r.warn("user "+user, "the old password is still used by "+nameList(instances),
-			"Restart these instances with the new password before you finish the rotation")
+			"Restart these instances with the new password if you want to finish the rotation. "+
+				"If you are cancelling it, they need no restart, and 'gregor init DIR --status' shows the next step")
 	}
 }
