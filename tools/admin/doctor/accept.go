@@ -3,6 +3,9 @@ package doctor
 import (
 	"fmt"
 	"slices"
+	"strings"
+
+	"github.com/gregorbroker/gregor/protocol/configs"
 )
 
 // Accept turns the findings that an operator knows into notes. A rule is STATE, or STATE:NAME, where NAME is the
@@ -15,6 +18,7 @@ func (r *Report) Accept(rules []string) {
 	isRule := map[string]bool{}
 	for _, rule := range rules {
 		isRule[rule] = true
+		r.noteUnknownState(rule)
 	}
 	isAcceptedOutage := map[string]bool{}
 	remaining := r.Findings[:0]
@@ -36,6 +40,24 @@ func (r *Report) Accept(rules []string) {
 	}
 	r.Findings = slices.DeleteFunc(remaining, func(f Finding) bool { return isAcceptedOutage[f.PartOf] })
 	r.Notes = mergeNotes(r.notes)
+}
+
+// noteUnknownState adds a note if a rule names no state. That is no error, because a script may also run a newer doctor,
+// which knows more states.
+func (r *Report) noteUnknownState(rule string) {
+	state, _, _ := strings.Cut(rule, ":")
+	if slices.Contains(allStates, State(state)) {
+		return
+	}
+	var names []string
+	for _, s := range allStates {
+		names = append(names, string(s))
+	}
+	advice := "Use the name in brackets at the end of a finding"
+	if nearest := configs.NearestOf(names, strings.ToLower(state)); nearest != "" {
+		advice = "The most similar state is " + nearest
+	}
+	r.note("--accept "+rule, fmt.Sprintf("this accepts nothing, because doctor has no state %q", state), advice)
 }
 
 // setTopics records the topics that the last finding is about.

@@ -12,7 +12,7 @@
 //
 // # Adding a check
 //
-//  1. Add a [State] in this file, and its row in docs/reference/doctor.md.
+//  1. Add a [State] to the constants and to allStates in this file, and its row in docs/reference/doctor.md.
 //  2. Write the check as a method of examination, and add it to the table in checks.go. restores.go is a short example.
 //     Add a finding on a node with addAt, so that the console marks that node.
 //  3. Add a scenario that produces the state in a cluster to the table in states_test.go.
@@ -116,6 +116,20 @@ const (
 	SchemasSkipped        State = "schemas-skipped"
 	SchemasLost           State = "schemas-lost"
 )
+
+// allStates are the names that --accept knows.
+var allStates = []State{
+	NoConnection, AdvertisedAddress, OldBroker, FeatureTooNew, CertificateExpires, ClocksDiffer, NodeUnreachable,
+	NodeRefused, SettingsDiffer, SettingOverridden, WorkStalled, ClientStateGrows, ClientStateFull, RepliesUnread,
+	FewReplicas, NoController, ControllerBehind, ControllerWithoutVote, HistoriesDiffer, BrokerFenced, BrokerImpaired,
+	RackDown, RackCut, RackAtRisk, NoLeader, UnderReplicated, UnderMinISR, MoveStuck, ThrottleForgotten, DiskNearlyFull,
+	DiskFull, DiskFailed, DataSetAside, RecordsMissing, RecordsDamaged, NoOffsetsTopic, TransactionStuck,
+	TransactionHanging, ProducerPerRequest, ConnectionPerRequest, CommitPerRecord, RebalanceLoop, MetadataStorm,
+	LoginLoop, GroupStalled, GroupLosesRecords, DeadLettersWait, QueueStandsStill, LocksExpire, WorkerHangs, JobsExpire,
+	JobsDiscarded, StreamsNotReady, StreamsNoStandbys, StoreFailing, CopyBehind, NoStore, StoresDiffer, RemoteGap,
+	RemoteKept, RestoreUnfinished, MirrorSilent, MirrorStopped, MirrorSplit, MirrorBehind, SwitchUnfinished, NoRegistry,
+	RegistrySilent, RegistryBehind, RegistryCannotWrite, SchemasAtRisk, SchemasSkipped, SchemasLost,
+}
 
 // Finding is a problem that was found. Its JSON names must not change, because scripts use them.
 type Finding struct {

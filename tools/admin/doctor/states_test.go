@@ -117,6 +117,9 @@ func TestPageAndCodeHaveTheSameStates(t *testing.T) {
 	if !slices.Equal(page, code) || !slices.Equal(code, produced) {
 		t.Errorf("the states differ:\npage      %v\ncode      %v\nscenarios %v", page, code, produced)
 	}
+	if listed := slices.Sorted(slices.Values(allStates)); !slices.Equal(listed, code) {
+		t.Errorf("the states differ:\nallStates %v\nconstants %v", listed, code)
+	}
 }
 
 // examined is a cluster with what doctor has found in it.
