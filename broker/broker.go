@@ -72,7 +72,7 @@ type Options struct {
 	Now  func() time.Time
 	// ExpiryTime returns the time, in ms since 1970, by which data may be deleted. It is earlier than Now while the clocks are in doubt.
 	ExpiryTime func() int64
-	// DefaultRetention suspends the default retention by age until it is closed. It is nil outside of tests.
+	// DefaultRetention is replica.Options.DefaultRetention. It is nil outside of tests.
 	DefaultRetention <-chan struct{}
 	// Store replaces the remote store that the configuration names. It may be nil.
 	Store objects.Store
@@ -120,10 +120,8 @@ type Broker struct {
 	clientMetrics *telemetry.Forwarder // nil unless gregor.client.metrics.otlp.url is set
 	handler       *api.Server
 
-	joining           atomic.Bool  // Join was called
-	publishing        bubble.Mutex // orders Publish and the start of the default retention
-	stopRetentionWait func()
-	stopServices      sync.Once
+	joining      atomic.Bool // Join was called
+	stopServices sync.Once
 }
 
 // New creates a broker without starting it. After an error, the logs are still open.
@@ -134,7 +132,7 @@ func New(o Options) (*Broker, error) {
 	b.image.Store(image.Empty())
 	b.applied.Store(b.Image())
 	b.replicas = replica.New(replica.Options{Node: o.ID, FS: o.FS, Logs: o.Logs, Clock: b.nowMs, Monotonic: monotonicMs,
-		Broker:     b.logConfig(),
+		Broker: b.config.Now(), DefaultRetention: o.DefaultRetention,
 		Controller: o.Links.Reports, BrokerEpoch: b.epoch, DialBroker: b.dialBroker, Requests: o.Requests, Logger: o.Logger.Named(ReplicasLogger)})
 	if err := b.openRemoteStorage(); err != nil {
 		return nil, err
@@ -152,11 +150,10 @@ func New(o Options) (*Broker, error) {
 	}
 	b.telemetry = telemetry.New(v.Int(prop.TelemetryMaxBytes), monotonicMs, b.clientMetrics)
 	// The replicas get every key, because most keys are defaults of topics.
-	b.config.Subscribe(func(*configs.Values) { b.replicas.SetBroker(b.logConfig()) })
+	b.config.Subscribe(b.replicas.SetBroker)
 	b.config.Subscribe(b.cordon, prop.CordonedLogDirs)
 	b.config.Subscribe(b.limitClientState, prop.GregorClientStateMaxBytes)
 	b.limitClientState(v)
-	b.stopRetentionWait = b.awaitDefaultRetention()
 	var err error
 	if b.handler, err = b.newHandler(topics, producerIDs); err != nil {
 		b.StopServices()
@@ -221,8 +218,6 @@ func (b *Broker) newHandler(topics *forward.TopicCreator, producerIDs *forward.P
 // its partitions. The lifecycle comes last, because it reports that this broker has applied the image.
 func (b *Broker) Publish(d *image.Delta, img *image.Image) {
 	defer b.progress.begin()()
-	b.publishing.Lock()
-	defer b.publishing.Unlock()
 	b.config.Update(img)                  // before the image, because responses are cached by image
 	b.replicas.ApplyMirrorSources(d, img) // before the image, because clients rely on the value that they see
 	b.image.Store(img)

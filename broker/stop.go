@@ -62,7 +62,6 @@ func (b *Broker) UnlessHung(part func()) { b.replicas.Disks().StopUnlessHung(par
 // StopServices ends the coordinators and the heartbeats. The listeners must be closed before. Publish may still be called.
 func (b *Broker) StopServices() {
 	b.stopServices.Do(func() {
-		b.stopRetentionWait()
 		b.reach.stop()
 		b.clientMetrics.Close()
 		b.schemas.Close()

@@ -16,6 +16,9 @@ import (
 func (m *Manager) Start() {
 	m.workers.Go(m.maintainLogs)
 	m.workers.Go(m.openUnopenedLogs)
+	if m.opts.DefaultRetention != nil {
+		m.workers.Go(m.awaitDefaultRetention)
+	}
 	m.workers.Go(scrubber{m.Each, m.disks, &m.workers}.run)
 	if cleanerEnabled(m.broker.Load()) {
 		c := newCleaner(m)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 	"sync/atomic"
 
 	"github.com/gregorbroker/gregor/broker/replica/authority"
@@ -29,6 +30,8 @@ type Options struct {
 	// Clock, it does not jump when somebody sets the system time. nil = Clock.
 	Monotonic func() int64
 	Broker    *configs.Values // defaults for topics
+	// DefaultRetention suspends the default retention by age until it is closed. nil = no suspension.
+	DefaultRetention <-chan struct{}
 	// Controller receives ISR changes and log directories. If Controller is nil, nothing is reported.
 	Controller Controller
 	// BrokerEpoch returns the epoch of this process's registration, -1 before this process is registered.
@@ -87,6 +90,10 @@ type Manager struct {
 	departures   departures
 	// tieredLogged has the names of the tiered topics that were logged. Only Apply uses it.
 	tieredLogged map[string]bool
+
+	// resolving is held while defaults or a topic.config is computed and stored, which needs no I/O. The default retention
+	// starts beside Apply, and an older result must not replace a newer one.
+	resolving sync.Mutex
 
 	mu     bubble.RWMutex // guards the maps and every topic.parts
 	byName map[string]*topic
@@ -158,7 +165,7 @@ func New(o Options) *Manager {
 	m.reporter, m.mover, m.fetchers, m.repairer = newReporter(m), newMover(m), newFetcherManager(m), newRepairer(m)
 	m.disks = newDisks(m, o.Tasks == nil)
 	m.queues.disks = m.disks
-	m.defaults.Store(newTopicDefaults(o.Broker))
+	m.defaults.Store(newTopicDefaults(m.LogConfig(o.Broker)))
 	m.image.Store(image.Empty())
 	return m
 }
