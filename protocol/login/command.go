@@ -5,7 +5,7 @@ import (
 	"crypto/tls"
 	"fmt"
 	"strings"
-	"sync"
+	"sync/atomic"
 
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
@@ -55,19 +55,32 @@ func setCommandTLS(of *conn.Security, props clientProperties, v *configs.Values,
 	}
 	// The console and the mirror outlive a certificate authority, so each new connection reads the stores again.
 	// Unchanged files are not parsed, and reading them costs far less than the handshake.
-	var reloading sync.Mutex
+	var latest atomic.Pointer[commandStores]
+	latest.Store(&commandStores{v, l})
 	of.ClientTLS = func(host string) *tls.Config {
-		reloading.Lock()
-		v = withPresentTrust(v, readAgain)
-		_, _ = l.Reload(v) // after an error, such as a half-written file, the present stores remain in use
-		reloading.Unlock()
-		c := l.Client(host)
+		before := latest.Load()
+		present := before.reload(readAgain)
+		latest.CompareAndSwap(before, present) // a slow read must not replace a later one
+		c := present.settings.Client(host)
 		if !verifies {
 			c.VerifyConnection = nil
 		}
 		return c
 	}
 	return err
+}
+
+// commandStores are the stores that a command has read at one time. They never change, so connections need no lock.
+type commandStores struct {
+	values   *configs.Values
+	settings *tlsconfig.Listener
+}
+
+// reload reads the files again. After an error, such as a half-written file, the result has the previous stores.
+func (s *commandStores) reload(readAgain func() map[string]string) *commandStores {
+	next := &commandStores{withPresentTrust(s.values, readAgain), s.settings.Clone()}
+	_, _ = next.settings.Reload(next.values)
+	return next
 }
 
 // withPresentTrust ignores a file that has lost the key, because the command would then trust the system's authorities.

@@ -82,6 +82,13 @@ func Load(v *configs.Values, o Options) (*Listener, error) {
 	return l, nil
 }
 
+// Clone returns a listener with the present configuration, which can be reloaded independently of l.
+func (l *Listener) Clone() *Listener {
+	clone := &Listener{Options: l.Options}
+	clone.current.Store(l.current.Load())
+	return clone
+}
+
 func (l *Listener) describe(err error) error {
 	return fmt.Errorf("TLS of listener %s: %w", l.Name, err)
 }
