@@ -34,7 +34,7 @@ func PathsOfOpenSSL(paths [][]*x509.Certificate, trusted []*x509.Certificate) []
 func CheckPortable(sent, trusted []*x509.Certificate) error {
 	roots := x509.NewCertPool()
 	for _, c := range trusted {
-		if isSelfIssued(c) {
+		if IsRoot(c) {
 			roots.AddCert(c)
 		}
 	}

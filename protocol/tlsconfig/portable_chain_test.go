@@ -3,6 +3,7 @@ package tlsconfig
 import (
 	"crypto/x509"
 	"errors"
+	"slices"
 	"testing"
 	"time"
 
@@ -39,5 +40,28 @@ func TestChainsThatOtherClientsRefuse(t *testing.T) {
 		if err := CheckPortable(test.sent, test.trusted); !errors.Is(err, test.want) {
 			t.Errorf("%s: %v, want %v", name, err, test.want)
 		}
+	}
+}
+
+func TestALinkBetweenTwoKeysOfOneAuthorityIsNoRoot(t *testing.T) {
+	root, _ := certs.NewCA("root")
+	link, err := root.Issue("", func(c *x509.Certificate) {
+		c.Subject = root.Cert.Subject
+		c.AuthorityKeyId = root.Cert.SubjectKeyId
+		c.SubjectKeyId = []byte("the next key")
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !IsRoot(root.Cert) || IsRoot(link.Cert) {
+		t.Errorf("IsRoot is %v for the root, and %v for the link", IsRoot(root.Cert), IsRoot(link.Cert))
+	}
+	onlyLink := []*x509.Certificate{link.Cert}
+	if err := CheckPortable(onlyLink, onlyLink); !errors.Is(err, ErrNoRoot) {
+		t.Errorf("a trust store with only the link: %v", err)
+	}
+	served, err := certificate(link.Key, []*x509.Certificate{link.Cert, root.Cert})
+	if err != nil || !slices.EqualFunc(served.Certificate, [][]byte{link.Cert.Raw, root.Cert.Raw}, slices.Equal) {
+		t.Errorf("the chain does not continue from the link to the root: %v", err)
 	}
 }

@@ -126,13 +126,15 @@ func certificate(key crypto.PrivateKey, certs []*x509.Certificate) (tls.Certific
 		return tls.Certificate{}, errors.New("no certificate belongs to the private key")
 	}
 	out := tls.Certificate{PrivateKey: key, Leaf: certs[i]}
-	for i >= 0 && len(out.Certificate) < len(certs) {
-		c := certs[i]
+	unused := slices.Clone(certs)
+	for i >= 0 {
+		c := unused[i]
 		out.Certificate = append(out.Certificate, c.Raw)
-		if isSelfIssued(c) {
+		if IsRoot(c) {
 			break
 		}
-		i = slices.IndexFunc(certs, func(issuer *x509.Certificate) bool { return bytes.Equal(issuer.RawSubject, c.RawIssuer) })
+		unused = slices.DeleteFunc(unused, c.Equal) // c may have the name of its issuer
+		i = slices.IndexFunc(unused, func(issuer *x509.Certificate) bool { return bytes.Equal(issuer.RawSubject, c.RawIssuer) })
 	}
 	return out, nil
 }

@@ -14,7 +14,7 @@ func trustAnchors(certs []*x509.Certificate) (pool *x509.CertPool, warning error
 	pool = x509.NewCertPool()
 	var expired []*x509.Certificate
 	for _, c := range certs {
-		if !c.IsCA && !isSelfIssued(c) {
+		if !c.IsCA && !IsRoot(c) {
 			pool.AddCert(c)
 			continue
 		}
@@ -33,7 +33,13 @@ func trustAnchors(certs []*x509.Certificate) (pool *x509.CertPool, warning error
 	return pool, fmt.Errorf("expired certificates are still trusted, as in Java: replace or remove %s", name)
 }
 
-func isSelfIssued(c *x509.Certificate) bool { return bytes.Equal(c.RawIssuer, c.RawSubject) }
+// IsRoot reports whether c is its own issuer, and so ends a chain. It checks no signature, because old roots use SHA-1.
+// A certificate that links two keys of one CA also has the name of its issuer, but its two key ids differ.
+func IsRoot(c *x509.Certificate) bool {
+	hasBothIDs := len(c.AuthorityKeyId) > 0 && len(c.SubjectKeyId) > 0
+	namesOtherKey := hasBothIDs && !bytes.Equal(c.AuthorityKeyId, c.SubjectKeyId)
+	return bytes.Equal(c.RawIssuer, c.RawSubject) && !namesOtherKey
+}
 
 // withoutDates returns a copy of c that crypto/x509 accepts at any time. Signatures remain valid, because they
 // are checked against the encoded certificate.
@@ -51,7 +57,7 @@ func verifyChain(chain []*x509.Certificate, trusted *x509.CertPool, usage x509.E
 		o.Intermediates.AddCert(c)
 	}
 	_, err := chain[0].Verify(o)
-	if err != nil && trusted != nil && isSelfIssued(chain[0]) {
+	if err != nil && trusted != nil && IsRoot(chain[0]) {
 		// A chain of length 1 means that this certificate itself is in the trust store. Its dates then do not matter.
 		if found, err := withoutDates(chain[0]).Verify(o); err == nil && len(found[0]) == 1 {
 			return nil

@@ -35,7 +35,7 @@ func (s keyStore) verify(host string, trusted []*x509.Certificate, now time.Time
 		paths = portable
 	}
 	for _, path := range paths {
-		if isRoot(path[len(path)-1]) {
+		if tlsconfig.IsRoot(path[len(path)-1]) {
 			return path, nil
 		}
 	}
@@ -49,7 +49,7 @@ func (p trustPath) expiry() time.Time {
 // checkRoot fails for a path that Go and Java accept, but OpenSSL does not.
 func (p trustPath) checkRoot() error {
 	last := p[len(p)-1]
-	if isRoot(last) {
+	if tlsconfig.IsRoot(last) {
 		return nil
 	}
 	return fmt.Errorf("%s lacks the root certificate or a link to it, so librdkafka and other clients with OpenSSL cannot connect: "+
@@ -58,21 +58,15 @@ func (p trustPath) checkRoot() error {
 
 // served returns the chain that a node sends: every known intermediate, because a client may trust only a root.
 func (p trustPath) served(known []*x509.Certificate, now time.Time) []*x509.Certificate {
-	chain := slices.Concat(p[:1], slices.DeleteFunc(slices.Clone(p[1:]), isRoot))
+	chain := slices.Concat(p[:1], slices.DeleteFunc(slices.Clone(p[1:]), tlsconfig.IsRoot))
 	isNext := func(c *x509.Certificate) bool {
-		isUseful := !isRoot(c) && now.Before(c.NotAfter) && !slices.ContainsFunc(chain, c.Equal)
+		isUseful := !tlsconfig.IsRoot(c) && now.Before(c.NotAfter) && !slices.ContainsFunc(chain, c.Equal)
 		return isUseful && hasSigned(c, chain[len(chain)-1])
 	}
 	for i := slices.IndexFunc(known, isNext); i >= 0; i = slices.IndexFunc(known, isNext) {
 		chain = append(chain, known[i])
 	}
 	return chain
-}
-
-// isRoot checks no signature, because old roots use SHA-1. The key ids reveal a certificate that links two keys of one CA.
-func isRoot(c *x509.Certificate) bool {
-	namesOwnKey := len(c.AuthorityKeyId) == 0 || bytes.Equal(c.AuthorityKeyId, c.SubjectKeyId)
-	return namesOwnKey && bytes.Equal(c.RawIssuer, c.RawSubject)
 }
 
 func hasSigned(issuer, c *x509.Certificate) bool {

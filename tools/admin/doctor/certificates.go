@@ -48,7 +48,7 @@ func (r *Report) certificate(v *visit, now time.Time) {
 		id := ids.NodeID(v.broker)
 		if i == 0 {
 			r.certificateEnd(id, true, "its certificate", c.NotAfter, now)
-		} else if string(c.RawIssuer) != string(c.RawSubject) {
+		} else if !tlsconfig.IsRoot(c) {
 			r.certificateEnd(id, true, "the certificate of its issuer "+c.Subject.String(), c.NotAfter, now)
 		}
 	}
