@@ -200,9 +200,10 @@ func (rd *reader) problems() error {
 		if c.err == nil {
 			continue
 		}
-		text := c.err.Error()
+		reason := blameSilentBroker(c.err, rd.monitor.State())
+		text := reason.Error()
 		if partitions[text] == nil {
-			reasons = append(reasons, c.err)
+			reasons = append(reasons, reason)
 		}
 		partitions[text] = append(partitions[text], c.id)
 	}

@@ -88,8 +88,8 @@ func (j scanJob) Request(leader int32, cursors []*cursor) byleader.Request[*curs
 	kind := j.kindFor(cursors[first])
 	e := &exchange{cursors: slices.DeleteFunc(cursors, func(c *cursor) bool { return j.kindFor(c) != kind })}
 	e.isListed = kind.isListed
-	e.Reader = logread.Reader{Send: j.cl.Broker(int(leader)).Request, Committed: kind.committed,
-		MaxBytes: responseBytes, Wait: fetchWait}
+	send := withClosedError(leader, j.cl.Broker(int(leader)).Request)
+	e.Reader = logread.Reader{Send: send, Committed: kind.committed, MaxBytes: responseBytes, Wait: fetchWait}
 	for _, c := range e.cursors {
 		e.positions = append(e.positions, logread.Position{Topic: j.topic, TopicID: j.metadata.TopicID, Partition: c.id,
 			LeaderEpoch: c.epoch, Offset: c.next, MaxBytes: c.fetchBytes})

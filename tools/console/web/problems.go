@@ -57,7 +57,7 @@ var (
 	ofTimeout   = lazyregexp.New(`did not answer in time|does not answer`)
 	// A leader that reaches neither its followers nor a controller stops serving.
 	ofNoController = lazyregexp.New(health.ErrNoController.Error() + `|NOT_LEADER_FOR_PARTITION|LEADER_NOT_AVAILABLE|NOT_COORDINATOR|has no leader for`)
-	ofLostBroker   = lazyregexp.New(`does not exist, or is down|broker list|connection to a broker was lost|: EOF$|closed network connection`)
+	ofLostBroker   = lazyregexp.New(`does not exist, or is down|broker list|connection to a broker was lost`)
 )
 
 // causeOf returns the cause at the top of the page from which a line of an error follows, or "".
