@@ -90,6 +90,8 @@ func TestRackAtRiskIsFoundAndRepaired(t *testing.T) {
 		c.CreateTopic("t", nil, []int32{1, 2, 3}, []int32{1, 2, 4}, []int32{1, 4, 6})
 		c.says(`^rack a: .* 2 partitions \(t\).* reads would stop in 1.*\[rack-at-risk\]\n.*needs rack a.\nfailed`, cli.DoctorCommand, "")
 		c.awaitAtRisk("a", "placement", 2)
+		c.says(`(?s)apart from 1 accepted finding.*ok$`, cli.DoctorCommand, "--accept rack-at-risk:t")
+		c.says(`(?s)most similar state is rack-at-risk.*failed`, cli.DoctorCommand, "--accept rack-at-rsk")
 		c.says(`warning: rack a: .*\nIn sync.*\nok`, cli.ClusterCommand, "wait")
 		c.says(`failed: .*do not stop rack a`, cli.ClusterCommand, "wait --rack a")
 		c.says(`Rack b may stop: 2 brokers \(4, 5\) and 1 controller.*\nok`, cli.ClusterCommand, "wait --rack b")

@@ -40,6 +40,9 @@ func (s *suite) applications() {
 		{name: "flink/faults", start: (*appRun).startFlink},
 	} {
 		s.runInstalled(app.name, app.throughFaults)
+		if app.hasTimeouts {
+			s.runInstalled("long-waits/"+app.name, app.throughLongWaits)
+		}
 	}
 	s.runInstalled("flink/many-checkpoints", flinkWithManyCheckpoints)
 	if *against != "apache" {

@@ -4,6 +4,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -22,6 +23,8 @@ type Relay struct {
 	Listener net.Listener
 	Target   string
 	delay    time.Duration
+	// BytesPerSecond limits each direction of each connection, unless it is 0.
+	BytesPerSecond atomic.Int64
 
 	mu       sync.Mutex // guards the fields below, and link.due
 	released *sync.Cond
@@ -124,6 +127,9 @@ func (r *Relay) forward(l *link, d Direction, from, to net.Conn) {
 		time.Sleep(time.Until(c.due))
 		if c.n > 0 { // the end of a connection is delayed, but not held
 			time.Sleep(time.Until(r.awaitRelease(l, d)))
+			if rate := r.BytesPerSecond.Load(); rate > 0 {
+				time.Sleep(time.Duration(c.n) * time.Second / time.Duration(rate))
+			}
 			_, _ = to.Write(c.data[:c.n]) // the receiver may be gone
 		}
 		chunks.Put(c)
