@@ -51,6 +51,7 @@ type applyFlags struct {
 	cluster      Options
 	prune, scope []string
 	check        bool
+	keepsLayout  bool
 }
 
 // ApplyCommand returns gregor apply.
@@ -67,6 +68,7 @@ func ApplyCommand() *cobra.Command {
 	f.cluster.Register(cmd)
 	command.Previews(cmd, "make the changes")
 	cmd.Flags().BoolVar(&f.check, "check", false, "exit with 3 if the cluster differs from the files")
+	cmd.Flags().BoolVar(&f.keepsLayout, "keep-layout", false, "only warn of a topic that has more partitions or another replication factor")
 	cmd.Flags().StringSliceVar(&f.prune, "prune", nil, "`kinds` to remove unless they are declared: users, acls, quotas or settings, comma separated")
 	cmd.Flags().StringSliceVar(&f.scope, "scope", nil, "`prefixes` of the names that --prune may remove, comma separated, or '*' for all")
 	return cmd
@@ -107,9 +109,10 @@ func (f *applyFlags) run(cmd *cobra.Command, paths []string) error {
 	if err := apply.LoadPasswords(file); err != nil {
 		return err
 	}
-	r := &apply.Run{Options: plan.Options{Prune: f.prune, Scope: f.scope, Caller: f.caller()}, DryRun: command.DryRun(cmd)}
 	mechanism, _ := f.cluster.Property("sasl.mechanism") // Open reports the error
-	r.CallerMechanism = strings.ToUpper(mechanism)
+	r := &apply.Run{DryRun: command.DryRun(cmd), Options: plan.Options{
+		Prune: f.prune, Scope: f.scope, Caller: f.caller(), CallerMechanism: strings.ToUpper(mechanism), KeepsLayout: f.keepsLayout,
+	}}
 	if r.Dialer, err = f.cluster.Dialer(); err != nil {
 		return err
 	}

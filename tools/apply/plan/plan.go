@@ -74,13 +74,15 @@ const (
 // Everything is the scope that also includes wildcards, default quotas and the ACLs of the cluster.
 const Everything = "*"
 
-// Options say what a plan may remove.
+// Options say what a plan may remove, and what it tolerates.
 type Options struct {
 	Prune  []string // kinds
 	Scope  []string // prefixes of names, or Everything
 	Caller string   // the user who applies the file; "" if it is not known
 	// CallerMechanism is the caller's SASL mechanism; "" if it is not known.
 	CallerMechanism string
+	// KeepsLayout accepts a topic with more partitions or another replication factor, with a warning.
+	KeepsLayout bool
 }
 
 // prunes reports whether an undeclared thing is removed. The name is "" for a thing that belongs to no team.

@@ -92,6 +92,15 @@ func TestTopicsAndQueues(t *testing.T) {
 	expect(t, "another scope", outcome(f, s, Options{Prune: []string{Settings}, Scope: []string{"shop."}}), "")
 }
 
+func TestKeptLayoutIsOnlyAWarning(t *testing.T) {
+	s := &State{Topics: map[string]Topic{"t": {Partitions: 3, Replicas: 2}}}
+	p, err := Make(parse(t, "topics: [{name: t, partitions: 2, replicas: 3, config: {segment.ms: 9}}]"), s, Options{KeepsLayout: true})
+	if err != nil || len(p.Warnings) != 2 {
+		t.Fatalf("got %v, %v", p, err)
+	}
+	expect(t, "the other changes", human.Join(p.Changes, "\n"), "+ topic t: segment.ms 9")
+}
+
 func TestPruningOfAccess(t *testing.T) {
 	s := &State{Users: map[string]User{"admin": {}, "broker": {}, "ci": {}, "node": {}, "root": {}, "shop.app": {}}}
 	for _, a := range parse(t, `acls:

@@ -98,11 +98,11 @@ func (p *planner) createTopic(t spec.Topic) {
 func (p *planner) alterTopic(t spec.Topic, present Topic) {
 	changesBefore := len(p.Changes)
 	if t.Replicas > 0 && t.Replicas != present.Replicas {
-		p.problems.Add(t.At.Of("replicas"), "the replication factor of %s is %d: write that, or first run 'gregor topic set-replicas %[1]s %[3]d'",
+		p.rejectLayout(t.At.Of("replicas"), "the replication factor of %s is %d: write that, or first run 'gregor topic set-replicas %[1]s %[3]d'",
 			t.Name, present.Replicas, t.Replicas)
 	}
 	if t.Partitions > 0 && t.Partitions < present.Partitions {
-		p.problems.Add(t.At.Of("partitions"), "the topic %s has %d partitions, and cannot have fewer: write %[2]d", t.Name, present.Partitions)
+		p.rejectLayout(t.At.Of("partitions"), "the topic %s has %d partitions, and cannot have fewer: write %[2]d", t.Name, present.Partitions)
 	}
 	if t.Partitions > present.Partitions {
 		p.show(Change{Action: Alter, Kind: "topic", Name: t.Name, Key: "partitions",
@@ -115,6 +115,15 @@ func (p *planner) alterTopic(t spec.Topic, present Topic) {
 	}
 	if len(p.Changes) > changesBefore && present.isClosed() {
 		p.problems.Add(t.At, "a mirror or a restore manages the topic %s: change it after that has finished", t.Name)
+	}
+}
+
+// rejectLayout reports a number of partitions or replicas that no plan can give an existing topic.
+func (p *planner) rejectLayout(at spec.Position, format string, args ...any) {
+	if p.KeepsLayout {
+		p.warn(at.Sprintf(format, args...))
+	} else {
+		p.problems.Add(at, format, args...)
 	}
 }
 
