@@ -120,6 +120,9 @@ func newChangeSite(t *testing.T, dir string) changeSite {
 	disks, err := s.Admin.DescribeBrokerLogDirs(s.Ctx, 1, nil)
 	s.Must(err)
 	s.places["DISK"] = disks.Sorted()[0].Dir
+	metadata, err := s.Admin.BrokerMetadata(s.Ctx)
+	s.Must(err)
+	s.places["CLUSTER"] = metadata.Cluster
 	return s
 }
 

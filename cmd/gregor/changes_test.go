@@ -12,7 +12,7 @@ import (
 )
 
 // withoutChanges has the commands that only read, and those that run a server.
-var withoutChanges = strings.Split("acl list,acl who,audit verify,audit verify-topic,backup list,backup status,backup verify,chaos,run,check,cluster brokers,cluster features,cluster wait,config show,console,"+
+var withoutChanges = strings.Split("acl list,acl who,audit verify,audit verify-topic,backup list,backup status,backup verify,chaos,run,chart before,chart check-certificate,check,cluster brokers,cluster features,cluster wait,config show,console,"+
 	"doctor,dump,export,group describe,group list,logdir list,mirror status,quota list,random-uuid,schema check,schema get,schema list,schema verify,server,share describe,share jobs,share list,"+
 	"top,topic describe,topic list,txn describe,txn list,user list,version", ",")
 
@@ -86,6 +86,8 @@ var changes = []change{
 	{asks, "topic delete reordered"},
 	{previews, "cluster balance"},
 	{previews, "cluster drain 2"},
+	{acts, "chart after --cluster-id $CLUSTER --brokers 1,2 --voters 3,4,5 --possible-voters 3,4,5"},
+	{acts, "logdir cordon --broker 2"},
 	{acts, "logdir uncordon --broker 2"},
 	{previews, "topic set-replicas jobs 2"},
 	{acts, "quorum remove 5"},

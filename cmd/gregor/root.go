@@ -81,7 +81,7 @@ to 9094, and their metrics are on the next three ports.`,
 	add(clusterCommands, cli.DoctorCommand(), cli.TopCommand(), console.Command(), cli.ClusterCommand(),
 		offline.WithRecover(cli.QuorumCommand()), cli.ConfigCommand(), cli.LogDirCommand(), bench.Command())
 	add(securityCommands, cli.ACLCommand(), cli.UserCommand(), cli.QuotaCommand())
-	add(fileCommands, cli.ApplyCommand(), cli.ExportCommand())
+	add(fileCommands, cli.ApplyCommand(), cli.ExportCommand(), cli.ChartCommand())
 	add(recoveryCommands, cli.BackupCommand(), cli.RestoreCommand(), cli.MirrorCommand())
 	add("Test an application:", runcmd.Command(version), chaoscmd.Command())
 	add("Inspect files:", offline.DumpCommand(), offline.CheckCommand(), offline.AuditCommand())

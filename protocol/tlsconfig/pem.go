@@ -41,6 +41,15 @@ func pemCertificates(text string) (out [][]byte, err error) {
 	return out, nil
 }
 
+// FirstCertificate parses the first certificate of a text in PEM format.
+func FirstCertificate(text string) (*x509.Certificate, error) {
+	encoded, err := pemCertificates(text)
+	if err != nil {
+		return nil, err
+	}
+	return x509.ParseCertificate(encoded[0])
+}
+
 // pemKey parses a private key. The parameter `key` is the private key, and `chain` has its certificate
 // and the certificates of the issuers. Both are texts in PEM format.
 func pemKey(key, chain, password string) ([]tls.Certificate, error) {

@@ -14,7 +14,7 @@ var pure = []string{
 	"controller/raft", "controller/image", "controller/decide", "controller/health", "controller/authz", "controller/clustertime/agreement.go",
 	"groupcoord/classic", "groupcoord/consumer", "groupcoord/modern", "groupcoord/share", "groupcoord/streams", "groupcoord/offsets", "groupcoord/assignor", "groupcoord/txn/txnstate", "groupcoord/sharestate", "groupcoord/claims",
 	"groupcoord/streams/topology", "groupcoord/streams/sticky",
-	"tools/apply/spec", "tools/apply/plan",
+	"tools/apply/spec", "tools/apply/plan", "tools/admin/chart/release.go",
 	"sharegroup/window", "protocol/jobformat", "broker/backlog/spans.go",
 	"broker/tier/missing_records.go", "broker/tier/policy.go",
 	"protocol/sasl", "internal/backoff", "controller/balance", "controller/rackloss", "internal/tokens",

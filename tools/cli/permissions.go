@@ -25,6 +25,7 @@ var needs = map[string]permissions{
 	"audit":                {topic: "read", cluster: "describe"},
 	"backup":               {topic: "read describe-configs", group: "describe describe-configs", cluster: "alter describe-configs cluster-action"},
 	"bench":                {topic: "create write read delete"},
+	"chart":                {topic: "describe", cluster: "alter alter-configs"},
 	"check":                {topic: "read describe-configs"},
 	"cluster":              toAlterCluster,
 	"cluster balance":      toMoveReplicas,
