@@ -43,6 +43,10 @@ actionlint .github/workflows/*.yml
 step helm
 check_values
 check_all_values
+check_images
+check_revisions
+check_first_sync
+check_pruning
 check_backup
 check_mirror
 check_dns_wait

@@ -1,7 +1,11 @@
 # docs/guide/kubernetes.md has the steps. NAME below is the cluster's name, by default that of the release.
 
+# The default is the image of the chart's own version: see Chart.yaml. The chart needs that image or a newer one.
 image:
-  name: localhost/gregor:dev # `make image` builds it
+  repository: "" # such as registry.example.com/gregor
+  tag: ""
+  digest: "" # such as sha256:...
+  name: "" # a whole reference. The three values above replace their part of it
   pullPolicy: IfNotPresent
   pullSecrets: [] # such as [{name: registry}]
 
@@ -41,6 +45,19 @@ config:
   gregor.balance.auto.enable: true # fills new brokers
   gregor.http.pprof.enable: false
 
+log:
+  format: text # or json
+  level: info # debug, info, warn or error
+
+# Each node appends to /var/lib/gregor/audit.log on its volume, and to the topic "audit". The keys gregor.audit.log.*
+# in config override that. The files grow until you set gregor.audit.log.retention.ms.
+audit:
+  enabled: false
+
+# With OnDelete, a pod gets new values only when you delete it. "Repair a sick pod" in docs/reference/chart.md has the steps.
+updateStrategy:
+  type: RollingUpdate
+
 # Use the zone of a pod's machine as broker.rack. Kubernetes copies the zone to the pod from version 1.35 on.
 # Earlier versions need the feature gate PodTopologyLabelsAdmission.
 racks:
@@ -51,8 +68,8 @@ racks:
 tls:
   secret: "" # a Secret with tls.key, tls.crt and ca.crt. It turns on TLS for all Kafka listeners
 
-# Each installation and upgrade creates the missing users. It changes no password, and deletes no user.
-# A line break at the end of a password is ignored.
+# Each installation and upgrade gives the users their passwords from the Secret, except for a password that was set manually.
+# The nodes follow the keys "node" and "node.second" while they run. A line break at the end of a password is ignored.
 auth:
   secret: "" # a Secret with a password for each user, and for the user "node". It turns on logins and ACLs, and needs TLS
   superUsers: [admin] # names of users, or Group:NAME
@@ -96,7 +113,8 @@ mirror:
   extraArgs: [] # topics, and more flags, such as --remove-access
   resources: {} # {} requests 256Mi, with a limit of 1Gi
 
-# The schema registry, which the brokers serve at NAME:8081. It has their certificate, users and ACLs.
+# The schema registry, which the brokers serve at NAME-registry:8081. It has their certificate, users and ACLs.
+# Add NAME-registry.NAMESPACE.svc.cluster.local to the certificate. NAME:8081 works too, but includes stopped pods.
 schemaRegistry:
   enabled: false
 
@@ -111,11 +129,16 @@ console:
   extraArgs: [] # more flags of `gregor console`
   resources: {} # {} requests 64Mi, with a limit of 512Mi
 
-# Each installation and upgrade adds these to the cluster. Removing an entry deletes nothing.
-# replicas applies only to a new topic. An ACL names a topic, a group, a transactionalId or "cluster: true", and may
+# Each installation and upgrade passes these to `gregor apply`. A topic is never deleted.
+# An existing topic keeps its replicas, and any further partitions. An ACL names a topic, a group, a transactionalId or "cluster: true", and may
 # have a host, "prefixed: true" and "permission: deny".
 topics: [] # such as [{name: orders, partitions: 12, replicas: 3, config: {retention.ms: 86400000}}]
 acls: [] # such as [{principal: "User:alice", operations: [read, write], topic: orders}]
+
+# What an upgrade removes if the values and the Secret of auth.secret lack it, including what was created manually.
+prune:
+  kinds: [] # users, acls, or settings of the declared topics
+  scope: [] # prefixes of names, or ["*"] for all
 
 # To protect /metrics, set this secret, and "gregor.http.ssl.enable: true" in config. The ServiceMonitor uses both.
 metrics:

@@ -215,7 +215,7 @@ refused_upgrade() {
   is "$before" pod_ids
 }
 
-# The fourth broker returns with its old volume, and with the cordon of the drain.
+# The fourth broker returns with its old volume, and must not keep the cordon of its drain.
 grow_and_roll_back() {
   local revision
   step "$namespace: five brokers, and a rollback to three"
@@ -307,25 +307,25 @@ create_authority() {
   openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=CA -keyout "$work/ca.key" -out "$work/ca.crt" 2>/dev/null
 }
 
-# issue_certificate SERIAL [SECRET NAMESPACE] writes a Secret, by default "tls", for the names in a namespace.
+# issue_certificate SERIAL [SECRET NAMESPACE] writes a Secret, by default "tls", for the names in a namespace and $more_names.
 issue_certificate() {
   local domain=${3:-$namespace}.svc.cluster.local
   openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=kafka -CA "$work/ca.crt" -CAkey "$work/ca.key" \
-    -set_serial "$1" -addext basicConstraints=CA:FALSE -addext "subjectAltName=DNS:kafka.$domain,DNS:kafka-console.$domain,DNS:*.kafka-nodes.$domain" \
+    -set_serial "$1" -addext basicConstraints=CA:FALSE -addext "subjectAltName=DNS:kafka.$domain,DNS:kafka-console.$domain,DNS:*.kafka-nodes.$domain${more_names:-}" \
     -keyout "$work/tls.key" -out "$work/tls.crt" 2>/dev/null
   k create secret generic "${2:-tls}" --from-file="$work/"{tls.key,tls.crt,ca.crt} --dry-run=client -o yaml | k apply -f - >/dev/null
 }
 
 serial_at() { openssl s_client -connect "$1.kafka-nodes.$namespace.svc.cluster.local:$2" </dev/null 2>/dev/null | openssl x509 -noout -serial; }
 
-# log_in USER lets the client outside use the password that the Secret has for a user.
+# log_in USER [PASSWORD] gives the client outside a login. The default is the password that the Secret has for the user.
 log_in() {
   cat >"$work/$1.properties" <<END
 security.protocol=SASL_SSL
 ssl.truststore.type=PEM
 ssl.truststore.location=$work/ca.crt
 sasl.mechanism=SCRAM-SHA-512
-sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username="$1" password="$1-password";
+sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username="$1" password="${2:-$1-password}";
 END
   client=(-b "kafka.$namespace.svc.cluster.local:9092" --command-config "$work/$1.properties")
 }
@@ -397,6 +397,8 @@ END
   read_all_and_uninstall
 }
 
+objects_named() { awk -v RS='---\n' -v name="$1" 'index($0, "name: " name "\n") { print "---\n" $0 }'; }
+
 # Two releases of one broker share a namespace. The first is installed in the order of Argo CD, which runs the Job
 # "before" first. The second has the longest name.
 test_small() {
@@ -404,7 +406,7 @@ test_small() {
   create_namespace small
   step "$namespace: helm template and kubectl apply"
   helm template kafka $chart -n "$namespace" "${values[@]}" >"$work/all.yaml"
-  awk -v RS='---\n' '/name: kafka-before\n/ { print "---\n" $0 }' "$work/all.yaml" | k apply -f - >/dev/null
+  objects_named kafka-before <"$work/all.yaml" | k apply -f - >/dev/null
   k wait --for condition=Complete job/kafka-before --timeout 5m >/dev/null
   k apply -f "$work/all.yaml" >/dev/null
   k wait --for condition=Complete job/kafka-after --timeout 10m >/dev/null
@@ -419,12 +421,15 @@ test_small() {
   done
 }
 
-# console_shows SCHEME TEXT FLAG... looks at the list of topics. This machine has no route to the address of a Service.
-console_shows() {
+# console_request SCHEME PATH FLAG... asks the pod, because this machine has no route to the address of a Service.
+console_request() {
   local host=kafka-console.$namespace.svc.cluster.local:9080 pod
   pod=$(k get endpointslices -l kubernetes.io/service-name=kafka-console -o jsonpath='{.items[0].endpoints[0].addresses[0]}')
-  curl -sSL -m 20 --noproxy '*' --resolve "$host:$pod" "${@:3}" "$1://$host/topics" | grep -F "$2"
+  curl -sSL -m 20 --noproxy '*' --resolve "$host:$pod" "${@:3}" "$1://$host/$2"
 }
+
+# console_shows SCHEME TEXT FLAG... looks at the list of topics.
+console_shows() { console_request "$1" topics "${@:3}" | grep -F "$2"; }
 
 describes() { outside topic describe "$1" | grep -E "$2"; }
 is_tiered() { outside produce "$1" <<<record && k exec kafka-broker-0 -- find /mnt/store -name '*.log' | grep .; }

@@ -2,6 +2,7 @@
 # Tests of what the chart renders. They need no Kubernetes, so lint.sh runs them.
 chart=deploy/helm/gregor
 old_chart=tests/deploy/kubernetes/gregor-0.1.1.tgz # its releases must upgrade in place
+last_chart=tests/deploy/kubernetes/gregor-0.6.0.tgz # the last one that created users without `gregor apply`
 
 check_values() {
   helm lint --strict --quiet $chart
@@ -60,11 +61,59 @@ check_all_values() {
   has 'file("server.properties") | contains("super.users=User:node;User:ann@example.com;Group:/ops")'
   has 'kind("ServiceMonitor") | every(.spec.endpoints[0] | .scheme == "https" and .tlsConfig.ca.secret.name == "tls" and
     .authorization.credentials.name == "scraper" and .interval == "15s" and [.relabelings[].targetLabel] == ["job", "instance", "team"])'
-  diff - <(jq -r '"apply() { local IFS=\\|; echo \"$*\"; }", (.[].data["declared.sh"] | values)' <<<"$objects" | bash) <<'END'
-gregor|acl|deny|--cluster=true|--|User:bob|alter
-gregor|acl|allow|--prefixed=true|--transactional-id=$HOME *|--|User:CN=O'Neil, O=Shop|write|describe
-topic|orders|12|-1|cleanup.policy=compact,delete|retention.ms=86400000
+  diff - <(jq -r 'map(.data["declared.yaml"] | values)[0]' <<<"$objects" | /usr/bin/yq -cS '.topics[], .acls[]') <<'END'
+{"config":{"cleanup.policy":"compact,delete","retention.ms":"86400000"},"name":"orders","partitions":12}
+{"cluster":true,"host":"*","operations":["alter"],"permission":"deny","principal":"User:bob"}
+{"host":"*","operations":["describe"],"permission":"allow","prefixed":true,"principal":"User:CN=O'Neil, O=Shop","transactionalId":"$HOME *"}
+{"host":"*","operations":["write"],"permission":"allow","prefixed":true,"principal":"User:CN=O'Neil, O=Shop","transactionalId":"$HOME *"}
 END
+}
+
+image_of() { helm template $chart -s templates/nodes.yaml "$@" | sed -n 's/^ *image: "\(.*\)"/\1/p'; }
+
+check_images() {
+  is localhost/gregor:dev image_of
+  is localhost/gregor:7 image_of --set image.tag=7
+  is host:5000/gregor:dev image_of --set image.repository=host:5000/gregor
+  is host:5000/gregor image_of --set image.name=host:5000/gregor
+  is host:5000/gregor:new image_of --set image.name=host:5000/gregor:old@sha256:0a,image.tag=new
+  is other:old@sha256:1b image_of --set image.name=host/gregor:old@sha256:0a,image.repository=other,image.digest=sha256:1b
+}
+
+# revisions FLAG... prints what the Job "before" compares with the installed ConfigMap.
+revisions() {
+  render $chart --set controllers.replicas=3 "$@"
+  jq -r 'map(select(.data.brokers).data | "\(.["broker-revision"]) \(.["controller-revision"])") | unique[]' <<<"$objects"
+}
+
+# A revision must change exactly if Kubernetes replaces the pods.
+check_revisions() {
+  local broker controller changed
+  read -r broker controller < <(revisions)
+  is "$broker $controller" revisions --set 'brokers.replicas=5,brokers.storage=50Gi,topics[0].name=a,console.enabled=true'
+  changed=$(revisions --set brokers.resources.limits.cpu=2)
+  [[ $changed != "$broker "* && $changed == *" $controller" ]] || fail 'a limit of the brokers must restart only the brokers'
+  changed=$(revisions --set audit.enabled=true)
+  [[ $changed != *"$broker"* && $changed != *"$controller"* ]] || fail 'a setting must restart all nodes'
+  is 'null null' revisions --set updateStrategy.type=OnDelete
+}
+
+# Under Argo CD, the Job "before" starts when no other object of the application exists.
+check_first_sync() {
+  local before='kind("Job") | map(select(.metadata.name == "events-before")) | pods'
+  local references='[.. | objects | (.secret, .secretRef, .secretKeyRef, .configMapRef) | values]'
+  local flags=(-f tests/deploy/kubernetes/all-values.yaml --set-json 'extraEnv=[{"name": "A", "valueFrom": {"secretKeyRef": {"name": "a", "key": "a"}}}]')
+  render $chart "${flags[@]}"
+  has "$before | $references | length == 7 and all(.optional)"
+  render $chart "${flags[@]}" --is-upgrade
+  has "$before | $references | every(.optional == null)"
+}
+
+check_pruning() {
+  refuses together helm template $chart --set 'prune.kinds={acls}'
+  refuses 'needs auth.secret' helm template $chart --set 'prune.kinds={users},prune.scope={*}'
+  render $chart --set 'prune.kinds={acls,settings},prune.scope={a.,b.}'
+  has 'kind("Job") | pods | map(.spec.containers[0].args | values) == [["--prune=acls,settings", "--scope=a.,b."]]'
 }
 
 check_backup() {
@@ -154,6 +203,7 @@ identity() {
 # check_upgrade FOLDER. With --reuse-values, the new templates get the old values.yaml.
 check_upgrade() {
   local values
+  is "$(identity $last_chart)" identity $chart
   is "$(identity $old_chart)" identity $chart --set commonLabels.a=b,podLabels.c=d
   cp -R $chart "$1/reused"
   helm show values $old_chart >"$1/reused/values.yaml"
@@ -212,7 +262,7 @@ recipe_block() {
 # An edit of the manual can break a case. This check finds that without a cluster.
 check_recipes() {
   local text
-  sed -nE "s/^ *recipe ('([^']*)'|([^ ]*)) .*/\2\3/p" tests/deploy/kubernetes/cases.sh | while read -r text; do
+  sed -nE "s/^ *recipe ('([^']*)'|([^ ]*)) .*/\2\3/p" tests/deploy/kubernetes/{cases,first_year}.sh | while read -r text; do
     recipe_block "$text" >/dev/null
   done
 }

@@ -40,8 +40,11 @@ configure() {
     echo "broker.rack=${RACK:?the pod has no label with its zone: see racks in values.yaml}"
   fi
   [[ -z $token ]] || echo "gregor.http.metrics.token=$token"
-  [[ -z $login ]] || printf 'listener.name.%s.plain.sasl.jaas.config=%s\n' internal "$login" controller "$login"
+  [[ -z $login ]] || login_properties 0
 }
+
+# login_properties REVISION prints the keys with which the nodes log in to each other.
+login_properties() { printf 'listener.name.%s.plain.sasl.jaas.config=%s revision="%d";\n' internal "$login" "$1" controller "$login" "$1"; }
 
 # A key store is one file, and the Secret has two. ..data is one version of the Secret, also while it changes.
 write_keystore() {
@@ -49,39 +52,55 @@ write_keystore() {
   cmp -s /tmp/keystore.new /tmp/keystore.pem || mv /tmp/keystore.new /tmp/keystore.pem
 }
 
-lowercase_hex() { tr '[:upper:]' '[:lower:]' | od -An -v -tx1 | tr -d '\n'; }
+# An upgrade changes these files under the running pods, so a node with an older image may restart with them.
+image_knows_chart() { gregor chart &>/dev/null; }
 
 # check_certificate HOST... fails unless the certificate has each name. A node with a wrong name would become ready,
-# because it can connect to the others, and an upgrade would go on. The image has no openssl, so this searches the
-# certificate's bytes for an alternative name: the tag 0x82, the length, and the name.
+# because it can connect to the others, and an upgrade would go on.
 check_certificate() {
-  local key bytes host name
+  local key
   for key in tls.key tls.crt ca.crt; do
     [[ -s /etc/gregor-tls/$key ]] || fail "add the key \"$key\" to the Secret of tls.secret"
   done
-  bytes=$(awk '/END CERTIFICATE/ { exit } begun { print $1 } /BEGIN CERTIFICATE/ { begun = 1 }' /etc/gregor-tls/tls.crt |
-    tr -d '\r' | base64 -d | lowercase_hex) || bytes=
-  [[ -n $bytes ]] || fail 'tls.crt in the Secret of tls.secret must be a certificate in the format PEM'
-  for host; do
-    for name in "$host" "*.${host#*.}"; do
-      [[ ! $bytes =~ \ 82(\ 81)?$(printf '%b%s' "\\x$(printf %02x ${#name})" "$name" | lowercase_hex) ]] || continue 2
-    done
-    fail "the certificate in the Secret of tls.secret is not valid for $host: issue one with the alternative names $BOOTSTRAP and *.$DOMAIN"
-  done
+  image_knows_chart || return 0
+  gregor chart check-certificate /etc/gregor-tls/tls.crt "$@" ||
+    fail "put a certificate with the alternative names $BOOTSTRAP and *.$DOMAIN into the Secret of tls.secret"
+}
+
+# read_node_password FILE
+read_node_password() {
+  local password
+  password=$(tr -d '\r' <"$1") || fail "add the key \"${1##*/}\" to the Secret of auth.secret"
+  [[ $password =~ ^[-+/=._[:alnum:]]+$ ]] || fail "the password of \"${1##*/}\" may have only letters, digits and -+/=._"
+  echo "$password"
+}
+
+# read_login sets the variable login, and writes the profile. After an error, both are unchanged.
+read_login() {
+  local folder password second=
+  cp /etc/gregor/client.properties /tmp/profile.new || return
+  if [[ -d /etc/gregor-users ]]; then
+    folder=$(realpath /etc/gregor-users/..data)
+    password=$(read_node_password "$folder/node") || return
+    [[ ! -f $folder/node.second ]] || second=$(read_node_password "$folder/node.second") || return
+    login="org.apache.kafka.common.security.plain.PlainLoginModule required username=\"node\" password=\"$password\""
+    echo "sasl.jaas.config=$login;" >>/tmp/profile.new
+    login+=" user_node=\"$password\"${second:+ secondPassword=\"$second\"}"
+  fi
+  mv /tmp/profile.new /tmp/gregor/cluster.properties
+}
+
+# login_has_changed reads the Secret again.
+login_has_changed() {
+  local before=$login
+  [[ -n $login ]] && read_login && [[ $login != "$before" ]]
 }
 
 mkdir -p /tmp/gregor
-cp /etc/gregor/client.properties /tmp/gregor/cluster.properties
 token=
 if [[ -d /etc/gregor-metrics ]]; then
   token=$(tr -d '\r' </etc/gregor-metrics/token) || fail 'add the key "token" to the Secret of metrics.secret'
   [[ $token =~ ^[-+/=._~[:alnum:]]+$ ]] || fail 'the token of metrics.secret must be one line of letters, digits and -+/=._~'
 fi
 login=
-if [[ -d /etc/gregor-users ]]; then
-  password=$(tr -d '\r' </etc/gregor-users/node) || fail 'add the key "node" to the Secret of auth.secret'
-  [[ $password =~ ^[-+/=._[:alnum:]]+$ ]] || fail 'the password of "node" may have only letters, digits and -+/=._'
-  login="org.apache.kafka.common.security.plain.PlainLoginModule required username=\"node\" password=\"$password\""
-  echo "sasl.jaas.config=$login;" >>/tmp/gregor/cluster.properties
-  login+=" user_node=\"$password\";"
-fi
+read_login

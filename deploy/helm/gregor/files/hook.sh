@@ -1,23 +1,35 @@
 #!/bin/bash
-# hook.sh before|after runs around a change of the release. Both steps compare the cluster with the values, so they may
-# be repeated. The deadline of the Job ends all waiting.
+# hook.sh before|after runs around a change of the release. Further arguments of "after" are flags of `gregor apply`.
+# Both steps compare the cluster with the values, so they may be repeated. The deadline of the Job ends all waiting.
+
+# The first lookup shows that DNS knows the cluster's domain.
+no_broker_exists() {
+  nslookup -type=a "kubernetes.default.${BOOTSTRAP#*.*.}." >/dev/null && [[ $(nslookup -type=a "$BOOTSTRAP." || true) == *NXDOMAIN* ]]
+}
+
+# Argo CD runs the step "before" also at the installation, and may create the Secrets only afterwards.
+if [[ $1 == before ]] && no_broker_exists; then exit 0; fi
+
 # shellcheck source=deploy/helm/gregor/files/common.sh
 . /etc/gregor/common.sh
-
-retry() { until "$@"; do sleep 2; done; }
-
-# The first column of these lists is the node's id.
-brokers() { gregor cluster brokers | awk 'NR > 1 { print $1, $4, $NF }'; } # state, replicas
-voters() { gregor quorum | awk '$2 == "leader" || $2 == "follower" { print $1, $3, $4 }'; } # address, directory
-
-# surplus brokers|voters prints the nodes that the values do not ask for.
-surplus() { "$1" | awk 'NR == FNR { wanted[$1]; next } !($1 in wanted)' "/etc/gregor/${1/voters/possible-voters}" -; }
-
-answers() { http_get "$@" >/dev/null; }
+installed=/etc/gregor-installed # the files of the nodes before the change
 
 check_node() {
   configure "$@" >/tmp/server.properties
   gregor server /tmp/server.properties --check >/dev/null || fail 'refused: a node cannot start with these values'
+}
+
+# Only a certificate that has the outside name of the first broker needs those of the new ones. Otherwise the outside
+# clients get another certificate, or do not verify it.
+check_outside_names() {
+  local id names=()
+  [[ -v EXTERNAL_HOST ]] || return 0
+  gregor chart check-certificate /etc/gregor-tls/tls.crt "${EXTERNAL_HOST//%d/0}" 2>/dev/null || return 0
+  for id in $(ids brokers); do
+    grep -qs "^$id " $installed/brokers || names+=("${EXTERNAL_HOST//%d/$id}")
+  done
+  gregor chart check-certificate /etc/gregor-tls/tls.crt "${names[@]}" ||
+    fail 'refused: first add the outside names of the new brokers to the certificate in the Secret of tls.secret'
 }
 
 # All nodes read one ConfigMap. With a bad value in it, each node that restarts would fail, not only the first.
@@ -26,6 +38,7 @@ check_values() {
   if [[ -d /etc/gregor-tls ]]; then
     mapfile -t all < <(hosts brokers && hosts voters)
     check_certificate "$BOOTSTRAP" "${all[@]}"
+    check_outside_names
     write_keystore
   fi
   read -r id host </etc/gregor/voters
@@ -38,149 +51,69 @@ check_values() {
   fi
 }
 
+# password_files prints the files of the SCRAM users.
+password_files() {
+  [[ -z $login ]] || printf '%s\n' /etc/gregor-users/* | grep -vxF -e /etc/gregor-users/node -e /etc/gregor-users/node.second || true
+}
+
 check_passwords() {
   local file password
-  [[ -n $login ]] || return 0
-  for file in /etc/gregor-users/*; do
+  for file in $(password_files); do
     password=$(tr -d '\r' <"$file")
     [[ -n $password && $password != *$'\n'* ]] || fail "the password of \"${file##*/}\" in the Secret of auth.secret must be one line, and not empty"
   done
 }
 
-# A formatted node ignores CLUSTER_ID, so a wrong one would show only when a node gets an empty volume.
-check_cluster_id() {
-  local id
-  id=$(gregor cluster brokers -o json | sed -n '1s/.*"cluster":"\([^"]*\)".*/\1/p') || true # one broker's answer is enough
-  [[ -n $id ]] || return
-  [[ $id == "$CLUSTER_ID" ]] || fail "the volumes belong to the cluster $id, not $CLUSTER_ID: set clusterId to $id"
+# chart STEP FLAG...
+chart() {
+  local list flags=(--cluster-id="$CLUSTER_ID")
+  for list in brokers voters possible-voters; do flags+=("--$list=$(ids $list | paste -sd,)"); done
+  gregor chart "$@" "${flags[@]}"
 }
 
-# Argo CD runs the step "before" also at the installation. The first lookup shows that DNS knows the cluster's domain.
-no_broker_exists() {
-  nslookup -type=a "kubernetes.default.${BOOTSTRAP#*.*.}." >/dev/null && [[ $(nslookup -type=a "$BOOTSTRAP." || true) == *NXDOMAIN* ]]
-}
-
-# may_restart reads lines "ID HOST:PORT" of one StatefulSet. Kubernetes replaces its pods from the highest number down,
-# and waits for each. So only the nodes below the highest running one must be in sync, and an upgrade or a rollback can
-# repair the pod at which an earlier upgrade has stopped.
-may_restart() {
-  local id address running=
-  while read -r id address; do
-    if [[ -n $running ]]; then
-      answers "${address%:*}" insyncz || { echo "node $id is not in sync"; return 1; }
-    elif answers "${address%:*}" livez; then
-      running=$id
-    fi
-  done < <(sort -rn)
-  [[ -n $running ]] || { echo 'no node answers on the port 9404'; false; }
-}
-
-all_may_restart() {
-  gregor cluster brokers | awk 'NR > 1 { print $1, $2 }' | may_restart && voters | cut -d' ' -f1,2 | may_restart
-}
-
-# Kubernetes 1.37 replaces all unready pods at once, and ready.sh makes a pod ready only 15 s after it is in sync.
-all_are_ready() { all_may_restart && sleep 20 && all_may_restart; }
+# restarts POOL. The file has the checksum of the pod template, or nothing if Kubernetes replaces no pod.
+restarts() { [[ -s /etc/gregor/$1-revision ]] && ! cmp -s {/etc/gregor,"$installed"}/"$1-revision"; }
 
 before() {
-  local all leaving
+  local pool leaving flags=()
   check_values
   check_passwords
-  if no_broker_exists; then return; fi
-  check_cluster_id # also fails at once if TLS or the login differs from the running cluster's
-  until all_are_ready; do
-    ((SECONDS < 300)) || fail 'refused: the cluster has not come into sync within 5 minutes'
-    sleep 2
+  for pool in broker controller; do
+    if restarts $pool; then flags+=("--restarts-${pool}s"); fi
   done
-  # A controller that runs would join again, so voters are removed after they have stopped. The rest must be a majority.
-  all=$(voters | wc -l)
-  leaving=$(surplus voters | wc -l)
-  ((2 * leaving < all)) || fail "refused: $leaving of $all controllers would stop. Remove fewer than half in one upgrade"
-  leaving=$(surplus brokers | cut -d' ' -f1 | xargs)
+  leaving=$(chart before "${flags[@]}")
   [[ -n $leaving ]] || return 0
   gregor cluster drain "$leaving" || fail "refused: the brokers $leaving cannot be drained"
   gregor cluster drain "$leaving" --execute
 }
 
-remove_stopped_nodes() {
-  local list id address directory
-  list=$(surplus voters) || return
-  while read -r id address directory && [[ -n $id ]]; do
-    ! answers "${address%:*}" livez || return
-    kafka-metadata-quorum.sh --command-config /tmp/gregor/cluster.properties --bootstrap-server "$BOOTSTRAP:9094" \
-      remove-controller --controller-id "$id" --controller-directory-id "$directory" || return
-  done <<<"$list"
-  list=$(surplus brokers | awk '$3 > 0 { print $1 }' | xargs) || return
-  [[ -z $list ]] || fail "the brokers $list were stopped with replicas: raise brokers.replicas, or upgrade again to drain them"
-  list=$(surplus brokers | cut -d' ' -f1) || return
-  for id in $list; do gregor cluster unregister "$id" || return; done
-}
-
-all_have_joined() {
-  [[ $(voters | cut -d' ' -f1 | sort -n | head -n "$(ids voters | wc -l)") == "$(ids voters)" && $(brokers | awk '$2 == "active" { print $1 }') == "$(ids brokers)" ]] ||
-    { echo 'waiting for all nodes to join'; false; }
-}
-
-# A broker that was drained and removed earlier returns with its cordon.
-uncordon_empty_brokers() {
-  local list id
-  list=$(brokers | awk '$3 == 0 { print $1 }') || return
-  for id in $list; do gregor logdir uncordon --broker "$id" || return; done
-}
-
-create_missing_users() {
-  local known file
-  known=$(gregor user list | awk 'NR > 1 { print $1 }') || return
-  for file in /etc/gregor-users/*; do
-    grep -qxF -- "${file##*/}" <<<"$known"$'\nnode' || gregor user create --password-file "$file" -- "${file##*/}" || return
+# The keys of a Secret contain no character that YAML would need escaped.
+declared_users() {
+  local file
+  echo 'users: ['
+  for file in $(password_files); do
+    echo "  {name: \"${file##*/}\", passwordFile: \"$file\", keepManualPassword: true},"
   done
+  echo ']'
 }
 
-# apply COMMAND... gives up after a few tries, because the cluster may refuse a declared topic or ACL for good.
-apply() {
+# apply_declared FLAG... gives up after a few tries, because the cluster may reject a declared topic or ACL for good.
+apply_declared() {
   local pause
-  for pause in 1 2 4 8; do
-    ! "$@" || return 0
+  { cat /etc/gregor/declared.yaml && declared_users; } >/tmp/declared.yaml
+  (($# > 0)) || grep -q '{' /tmp/declared.yaml || return 0
+  for pause in 1 2 4 8 0; do
+    ! gregor apply /tmp/declared.yaml --keep-layout --execute "$@" || return 0
     sleep $pause
   done
-  "$@" || fail "correct the values topics and acls, because this has failed: $*"
-}
-
-# The topics are listed only once, because a list for each topic takes quadratic time.
-declare -A partitions_of=()
-listed=
-list_topics() {
-  local list name partitions
-  list=$(gregor topic list | tail -n +2) || return
-  partitions_of=()
-  while read -r name partitions _ && [[ -n $name ]]; do partitions_of[$name]=$partitions; done <<<"$list"
-}
-
-# topic NAME PARTITIONS REPLICAS KEY=VALUE... creates a topic, or adds its missing partitions and settings. -1 is the default.
-topic() {
-  local name=$1 partitions=$2 replicas=$3 present
-  shift 3
-  [[ -n $listed ]] || list_topics || return
-  present=${partitions_of[$name]:-}
-  listed= # a failure may mean that a client has changed the topic meanwhile
-  if [[ -z $present ]]; then
-    gregor topic create --partitions="$partitions" --replicas="$replicas" "${@/#/--config=}" -- "$name" || return
-  else
-    ((present >= partitions)) || gregor topic add-partitions --to "$partitions" -- "$name" || return
-    (($# == 0)) || gregor config set -- topic "$name" "$@" || return
-  fi
-  listed=yes
+  fail 'correct the values topics, acls and prune, or the Secret of auth.secret'
 }
 
 after() {
   check_passwords
-  retry check_cluster_id
-  retry remove_stopped_nodes
-  retry all_have_joined
-  retry uncordon_empty_brokers
-  [[ -z $login ]] || retry create_missing_users
-  # shellcheck source=/dev/null
-  . /etc/gregor/declared.sh
+  chart after
+  apply_declared "$@"
 }
 
-"$1"
+image_knows_chart || fail 'refused: the image is older than this chart. Set image.tag to a newer one, or image.name to ""'
+"$@"

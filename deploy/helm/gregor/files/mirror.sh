@@ -14,7 +14,10 @@
 trap 'kill $! 2>/dev/null; wait; exit' TERM
 while :; do
   gregor mirror run --source source "$@" &
-  wait $! || (($? != 2)) || exit 2 # no repetition cures wrong arguments
+  mirror=$!
+  while kill -0 $mirror 2>/dev/null && ! login_has_changed; do sleep 5; done
+  kill $mirror 2>/dev/null || true # it reads the nodes' password only at its start
+  wait $mirror || (($? != 2)) || exit 2 # no repetition cures wrong arguments
   sleep 5 &
   wait $!
 done

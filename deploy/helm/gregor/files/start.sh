@@ -1,5 +1,5 @@
 #!/bin/bash
-# Starts a node: completes its configuration, and formats an empty volume.
+# Starts a node: completes its configuration, and formats an empty volume. The arguments are flags of `gregor server`.
 # shellcheck source=deploy/helm/gregor/files/common.sh
 . /etc/gregor/common.sh
 host=$POD.$DOMAIN
@@ -61,6 +61,19 @@ await_dns_caches() {
   while ((SECONDS < seconds + 3)) && others_serve; do sleep 1; done
 }
 
+# The node reads its key store again when the file changes, and its login when the revision rises.
+follow_secrets() {
+  local revision=0
+  while sleep 10; do
+    write_keystore || true
+    login_has_changed || continue
+    revision=$((revision + 1))
+    grep -vE '^listener.name.(internal|controller).plain.sasl.jaas.config=' /tmp/server.properties >/tmp/server.new
+    login_properties $revision >>/tmp/server.new
+    mv /tmp/server.new /tmp/server.properties
+  done
+}
+
 trap 'exit 1' TERM # process 1 ignores the signals that it does not handle
 [[ -f /tmp/readiness ]] || await_dns_caches # a restarted container has the same address
 cp /etc/gregor/ready.sh /tmp # a rollback changes the ConfigMap under the running pods
@@ -71,7 +84,7 @@ if [[ -d /etc/gregor-tls ]]; then
   check_certificate "$host"
   [[ $ROLES != *broker* ]] || check_certificate "$BOOTSTRAP"
   write_keystore
-  while sleep 10; do write_keystore || true; done &
+  follow_secrets &
 fi
 if [[ ! -f /var/lib/gregor/data/meta.properties ]]; then
   quorum=()
@@ -80,4 +93,4 @@ if [[ ! -f /var/lib/gregor/data/meta.properties ]]; then
   gregor format -c /tmp/server.properties -t "$CLUSTER_ID" "${quorum[@]}"
 fi
 umask 007
-exec gregor server /tmp/server.properties
+exec gregor server /tmp/server.properties "$@"

@@ -24,6 +24,15 @@ offsets.topic.replication.factor: {{ .Values.brokers.replicas }}
 {{- end }}
 {{- end }}
 
+{{/* The keys that config may override. */}}
+{{- define "gregor.defaults" -}}
+gregor.failure.timeout.ms: "2000"
+{{- if (.Values.audit).enabled }}
+gregor.audit.log.file: /var/lib/gregor/audit.log
+gregor.audit.log.topic: audit
+{{- end }}
+{{- end }}
+
 {{/* The keys that the chart sets for all nodes. common.sh adds those of each node. */}}
 {{- define "gregor.ownProperties" -}}
 {{- $protocol := include "gregor.protocol" . -}}
@@ -72,8 +81,10 @@ server.properties: |
   {{- range $key, $value := include "gregor.internalTopics" . | fromYaml | merge (deepCopy .Values.config) }}
   {{ $key }}={{ include "gregor.value" (list $key $value) }}
   {{- end }}
-  {{- if not (hasKey .Values.config "gregor.failure.timeout.ms") }}
-  gregor.failure.timeout.ms=2000
+  {{- range $key, $value := include "gregor.defaults" . | fromYaml }}
+  {{- if not (hasKey $.Values.config $key) }}
+  {{ $key }}={{ $value }}
+  {{- end }}
   {{- end }}
   {{- include "gregor.ownProperties" . | nindent 2 }}
 client.properties: |
@@ -104,27 +115,37 @@ be voters. The others may be: see is_only_broker in start.sh.
 {{- end }}
 {{- end }}
 
-{{/* A list as words for bash, each after a space. */}}
-{{- define "gregor.words" }}{{ range . }} '{{ toString . | replace "'" "'\\''" }}'{{ end }}{{ end }}
+{{/* The checksum of each pod template shows the Job "before" whether pods will be replaced. */}}
+{{- define "gregor.revisions" -}}
+{{- range $name, $pool := dict "broker" .Values.brokers "controller" .Values.controllers }}
+{{- if and $pool.replicas (not (include "gregor.updatesOnDelete" $)) }}
+{{ $name }}-revision: {{ include "gregor.nodePod" (list $ $name) | sha256sum | quote }}
+{{- end }}
+{{- end }}
+{{- end }}
 
-{{/* The commands of hook.sh for the values acls and topics. Denials come first, so that no user has too many rights in between. */}}
+{{/* The values topics and acls as a file of `gregor apply`. That command rejects a repeated ACL, which the values may contain. */}}
 {{- define "gregor.declared" -}}
-{{- range $permission := list "deny" "allow" }}
-{{- range $acl := $.Values.acls }}
-{{- if eq $permission ($acl.permission | default "allow") }}
-{{- $flags := list }}
-{{- range $key, $value := omit $acl "principal" "operations" "permission" }}
-{{- $flags = append $flags (printf "--%s=%v" (kebabcase $key) $value) }}
-{{- end }}
-apply gregor acl {{ $permission }}{{ include "gregor.words" (concat $flags (list "--" $acl.principal) $acl.operations) }}
-{{- end }}
-{{- end }}
-{{- end }}
+topics: [
 {{- range .Values.topics }}
-{{- $words := list .name (int (.partitions | default -1)) (int (.replicas | default -1)) }}
+{{- $config := dict }}
 {{- range $key, $value := .config }}
-{{- $words = append $words (print $key "=" (ternary $value (include "gregor.value" (list $key $value)) (kindIs "string" $value))) }}
+{{- $_ := set $config $key (ternary $value (include "gregor.value" (list $key $value)) (kindIs "string" $value)) }}
 {{- end }}
-apply topic{{ include "gregor.words" $words }}
+  {{ set (omit . "config") "config" $config | toJson }},
 {{- end }}
+]
+acls: [
+{{- $entries := dict }}
+{{- range $acl := .Values.acls }}
+{{- range .operations }}
+{{- $entry := merge (dict "operations" (list .)) (omit $acl "operations") (dict "permission" "allow" "host" "*") }}
+{{- if not $acl.prefixed }}{{ $_ := unset $entry "prefixed" }}{{ end }}
+{{- $_ := set $entries (toJson $entry) true }}
+{{- end }}
+{{- end }}
+{{- range $entry, $_ := $entries }}
+  {{ $entry }},
+{{- end }}
+]
 {{- end }}

@@ -34,7 +34,8 @@ app.kubernetes.io/instance: {{ include "gregor.name" . | quote }}
 
 {{/* The labels of objects other than pods. */}}
 {{- define "gregor.labels" -}}
-{{ merge (include "gregor.selector" . | fromYaml) (.Values.commonLabels | default dict) | toJson }}
+{{- $usual := dict "helm.sh/chart" (print .Chart.Name "-" .Chart.Version | replace "+" "_" | trunc 63 | trimAll "-._") "app.kubernetes.io/managed-by" .Release.Service -}}
+{{ merge (include "gregor.selector" . | fromYaml) (.Values.commonLabels | default dict) $usual | toJson }}
 {{- end }}
 
 {{/* The labels that the user gives all pods. */}}
@@ -118,9 +119,20 @@ volumes:
   {{- end }}
 {{- end }}
 
+{{/* repository, tag and digest each replace their part of image.name, or of the chart's own image. */}}
+{{- define "gregor.image" -}}
+{{- $image := .Values.image }}
+{{- $whole := $image.name | default (print (index .Chart.Annotations "gregor/image") ":" .Chart.AppVersion) }}
+{{- $version := regexFind "(:[^:/@]+)?(@.*)?$" $whole }}
+{{- $repository := $image.repository | default (trimSuffix $version $whole) }}
+{{- with $image.tag }}{{ $version = print ":" (ternary . (toJson .) (kindIs "string" .)) }}{{ end }}
+{{- with $image.digest }}{{ $version = print (splitList "@" $version | first) "@" . }}{{ end }}
+{{- print $repository $version }}
+{{- end }}
+
 {{/* What all containers share. */}}
 {{- define "gregor.container" -}}
-image: {{ quote .Values.image.name }}
+image: {{ include "gregor.image" . | quote }}
 imagePullPolicy: {{ .Values.image.pullPolicy }}
 terminationMessagePolicy: FallbackToLogsOnError
 securityContext:

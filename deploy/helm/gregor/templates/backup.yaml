@@ -9,7 +9,7 @@
 {{- $name := print $cluster "-gregor-backup" }}
 {{- $folder := "/var/lib/gregor-backup" }}
 {{- /* The pod is that of a hook, but the backup's Secret takes the place of that of tiered storage. */}}
-{{- $pod := dict "Release" .Release "Values" (deepCopy .Values) }}
+{{- $pod := dict "Chart" .Chart "Release" .Release "Values" (deepCopy .Values) }}
 {{- with $backup.secret }}{{ $_ := set $pod.Values "tieredStorage" (dict "secret" .) }}{{ end -}}
 apiVersion: v1
 kind: ConfigMap

@@ -13,6 +13,12 @@
 {{- if and .Values.acls (not .Values.auth.secret) (not (get .Values.config "authorizer.class.name")) }}
 {{- fail "acls needs auth.secret, which turns on logins and ACLs" }}
 {{- end }}
+{{- if ne (empty (.Values.prune).kinds) (empty (.Values.prune).scope) }}
+{{- fail "set prune.kinds and prune.scope together, such as [acls] and [\"*\"]" }}
+{{- end }}
+{{- if and (has "users" ((.Values.prune).kinds | default list)) (not .Values.auth.secret) }}
+{{- fail "pruning users needs auth.secret, which declares them" }}
+{{- end }}
 {{- range list "app.kubernetes.io/name" "app.kubernetes.io/instance" "app.kubernetes.io/component" }}
 {{- if hasKey (include "gregor.podLabels" $ | fromJson) . }}{{ fail (printf "remove %s from podLabels and commonLabels: the chart selects its pods by it" .) }}{{ end }}
 {{- end }}
@@ -63,3 +69,4 @@ metadata:
 data:
   {{- include "gregor.files" . | nindent 2 }}
   {{- include "gregor.nodes" . | trim | nindent 2 }}
+  {{- include "gregor.revisions" . | indent 2 }}

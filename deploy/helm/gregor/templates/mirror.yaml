@@ -6,7 +6,7 @@
 {{- $name := print (include "gregor.name" .) "-mirror" }}
 {{- $labels := set (include "gregor.selector" . | fromYaml) "app.kubernetes.io/name" "gregor-mirror" }}
 {{- /* The pod is that of a hook, without the Secret of tiered storage, whose AWS_* would become its login to the source. */}}
-{{- $pod := dict "Release" .Release "Values" (omit .Values "tieredStorage") }}
+{{- $pod := dict "Chart" .Chart "Release" .Release "Values" (omit .Values "tieredStorage") }}
 {{- $files := include "gregor.files" . }}
 apiVersion: v1
 kind: ConfigMap

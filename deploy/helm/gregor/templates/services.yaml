@@ -22,6 +22,19 @@ spec:
   selector: {{- include "gregor.selector" . | nindent 4 }}
     app.kubernetes.io/component: broker
   ports: [{name: client, port: 9092}{{ if (.Values.schemaRegistry).enabled }}, {name: registry, port: 8081}{{ end }}]
+{{- if (.Values.schemaRegistry).enabled }}
+---
+# An HTTP client tries only one address of a name, so this Service leaves out the pods that are not ready.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "gregor.name" $ }}-registry
+  labels: {{ include "gregor.labels" $ }}
+spec:
+  selector: {{- include "gregor.selector" . | nindent 4 }}
+    app.kubernetes.io/component: broker
+  ports: [{name: registry, port: 8081}]
+{{- end }}
 {{- if .Values.external.enabled }}
 {{- range $i := until (int .Values.brokers.replicas) }}
 {{- $port := add $.Values.external.firstPort $i }}
