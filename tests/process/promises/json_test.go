@@ -127,7 +127,7 @@ var jsonTypes = map[string]any{
 }
 
 // withoutJSON are the commands that accept --output, and print the same text with each value.
-var withoutJSON = []string{"acl", "cluster", "config", "group", "logdir", "mirror", "quota", "schema", "share", "topic", "txn", "user"}
+var withoutJSON = []string{"acl", "chart after", "chart before", "cluster", "config", "group", "logdir", "mirror", "quota", "schema", "share", "topic", "txn", "user"}
 
 // fields is a set of entries such as "topic describe: partitions[].leader number".
 type fields map[string]bool

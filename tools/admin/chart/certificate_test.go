@@ -2,6 +2,7 @@ package chart
 
 import (
 	"crypto/ed25519"
+	"crypto/rand"
 	"crypto/x509"
 	"encoding/pem"
 	"testing"
@@ -10,7 +11,7 @@ import (
 func certificateFor(t *testing.T, names ...string) string {
 	public, private, _ := ed25519.GenerateKey(nil)
 	template := &x509.Certificate{DNSNames: names}
-	encoded, err := x509.CreateCertificate(nil, template, template, public, private)
+	encoded, err := x509.CreateCertificate(rand.Reader, template, template, public, private)
 	if err != nil {
 		t.Fatal(err)
 	}
