@@ -42,6 +42,8 @@ image:
 	GO_LDFLAGS='$(LDFLAGS)' deploy/image/build
 packages:
 	deploy/packages/build
+local-testkits: quick-build
+	deploy/packages/testkits .cache/testkits 0.0.0 "$$($(GO) env GOHOSTOS)_$$($(GO) env GOHOSTARCH)=bin/gregor"
 release:
 	deploy/release '$(VERSION)'
 	tests/deploy/release '$(VERSION)'

@@ -19,7 +19,8 @@ jobs:
       - run: |
           micromamba create -q -y -p /opt/release --override-channels -c conda-forge goreleaser=2.11 kubernetes-helm=4
           echo /opt/release/bin >>"$GITHUB_PATH"
-      - run: make release VERSION="$GITHUB_REF_NAME"
+      - run: IMAGE_NAME="ghcr.io/${GITHUB_REPOSITORY,,}" make release VERSION="$GITHUB_REF_NAME"
+        shell: bash
       - uses: actions/upload-artifact@v4
         with:
           name: gregor-${{ github.ref_name }}

@@ -5,6 +5,14 @@
   <version>0.0.0</version>
   <name>${project.artifactId}</name>
   <description>A real Kafka cluster for tests, with faults, and without Docker</description>
+  <url>https://github.com/gregorbroker/gregor</url>
+  <scm>
+    <url>https://github.com/gregorbroker/gregor</url>
+    <connection>scm:git:https://github.com/gregorbroker/gregor.git</connection>
+  </scm>
+  <developers>
+    <developer><name>The maintainers of gregor</name><url>https://github.com/gregorbroker</url></developer>
+  </developers>
   <licenses>
     <license><name>Apache-2.0</name><url>https://www.apache.org/licenses/LICENSE-2.0</url></license>
   </licenses>
@@ -13,7 +21,6 @@
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
   </properties>
   <dependencies>
-    <!-- deploy/packages/testkits adds the jars with the programs here. -->
     <dependency>
       <groupId>org.junit.jupiter</groupId>
       <artifactId>junit-jupiter-api</artifactId>
@@ -32,4 +39,5 @@
       </plugin>
     </plugins>
   </build>
+  <!-- deploy/packages/testkits adds the profiles with the programs here. -->
 </project>

@@ -8,6 +8,18 @@ runs:
         git config --global --add safe.directory "$GITHUB_WORKSPACE"
         apt-get -qq update
         apt-get -qq install --no-install-recommends bzip2 default-jdk-headless iproute2 iptables maven podman runc python3-venv
+    # With cgroup v2, a group that contains processes cannot give controllers to its children, which containerd needs.
+    - shell: bash
+      run: |
+        cd /sys/fs/cgroup
+        [[ -w cgroup.subtree_control ]] || exit 0
+        mkdir -p job
+        for _ in {1..20}; do
+          xargs -r -n 1 <cgroup.procs >job/cgroup.procs || true # a process may have exited
+          if sed 's/[a-z_]\+/+&/g' cgroup.controllers >cgroup.subtree_control; then exit 0; fi
+          sleep 1
+        done
+        exit 1
     - uses: actions/setup-node@v4
       with:
         node-version: 20
