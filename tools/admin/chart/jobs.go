@@ -24,8 +24,6 @@ const (
 	// contactLimit is short, because waiting does not fix a login or TLS that differs from that of the running nodes.
 	contactLimit = 20 * time.Second
 	syncLimit    = 5 * time.Minute
-	// readyDelay exceeds the 15 s after which ready.sh calls a node in sync ready. Kubernetes 1.37 replaces all unready pods at once.
-	readyDelay = 20 * time.Second
 )
 
 // Jobs runs the steps around a change of a release.
@@ -59,14 +57,14 @@ func (j *Jobs) Before(ctx context.Context) (surplus []int32, _ error) {
 		surplus = idsOf(leaving)
 		return j.checkChange(s)
 	}
-	err = j.retry(ctx, syncLimit, check)
-	if err != nil || !j.RestartsBrokers && !j.RestartsControllers {
-		return surplus, err
-	}
-	if err := admin.Pause(ctx, readyDelay); err != nil {
-		return nil, err
-	}
-	err = j.retry(ctx, 0, check)
+	var pods readiness
+	err = j.retry(ctx, syncLimit, func(ctx context.Context, cl *kgo.Client) error {
+		err := check(ctx, cl)
+		if j.RestartsBrokers || j.RestartsControllers {
+			return pods.check(err, time.Now())
+		}
+		return err
+	})
 	return surplus, err
 }
 

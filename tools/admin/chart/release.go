@@ -12,6 +12,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/gregorbroker/gregor/tools/human"
 )
@@ -132,6 +133,27 @@ func checkRestart(nodes []node) error {
 		return nil
 	}
 	return errors.New("no node answers on the port 9404: allow the Job to reach that port")
+}
+
+// readyDelay exceeds the 15 s after which ready.sh reports a node in sync as ready. Kubernetes 1.37 replaces all unready pods at once.
+const readyDelay = 20 * time.Second
+
+// readiness measures for how long a change has been safe.
+type readiness struct{ safeSince time.Time }
+
+// check takes the latest result of checkChange, and returns nil if all results have been nil for readyDelay.
+func (r *readiness) check(result error, now time.Time) error {
+	switch {
+	case result != nil:
+		r.safeSince = time.Time{}
+		return result
+	case r.safeSince.IsZero():
+		r.safeSince = now
+	}
+	if now.Sub(r.safeSince) < readyDelay {
+		return errors.New("the nodes are in sync, but their pods may not be ready yet")
+	}
+	return nil
 }
 
 // checkJoined returns nil if the cluster has all nodes of the values. A fenced broker with replicas has joined earlier,

@@ -1,9 +1,11 @@
 package chart
 
 import (
+	"errors"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 )
 
 // nodesOf returns nodes with ids from 0. The letters mean: in sync, running, and stopped.
@@ -61,6 +63,15 @@ func TestChangeWaitsOnlyIfAHealthyPodStops(t *testing.T) {
 			RestartsBrokers: c.restarts == "brokers", RestartsControllers: c.restarts == "controllers"}
 		expect(t, c.name, r.checkChange(state{nodesOf(c.brokers), nodesOf(c.voters)}), c.want)
 	}
+}
+
+func TestABriefFailureOnlyRestartsTheWaitForReadyPods(t *testing.T) {
+	var r readiness
+	expect(t, "the first look", r.check(nil, time.Unix(100, 0)), "waits: the nodes are in sync")
+	expect(t, "a failure", r.check(errors.New("behind"), time.Unix(110, 0)), "waits: behind")
+	expect(t, "in sync again", r.check(nil, time.Unix(125, 0)), "waits: the nodes are in sync")
+	expect(t, "too early", r.check(nil, time.Unix(144, 0)), "waits: the nodes are in sync")
+	expect(t, "ready", r.check(nil, time.Unix(145, 0)), "")
 }
 
 func TestOnlyNewNodesDelayTheEndOfAChange(t *testing.T) {
