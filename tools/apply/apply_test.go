@@ -273,7 +273,7 @@ func TestFolderAsPeopleSaveIt(t *testing.T) {
 	save(t, dir, "team/b.yaml", "\xff\xfe"+strings.Join(strings.Split("topics: [{name: b}]", ""), "\x00")+"\x00")
 	save(t, dir, "..data/a.yaml", "topics: [{name: a}]")
 	save(t, dir, "README.md", "text")
-	f, err := apply.Load([]string{dir})
+	f, err := apply.Load([]string{dir, dir + "/./a.YML"})
 	if err != nil || len(f.Topics) != 2 {
 		t.Errorf("got %v, %v", f, err)
 	}

@@ -30,7 +30,14 @@ func Load(paths []string) (*spec.File, error) {
 		}
 		sources = append(sources, found...)
 	}
-	return spec.Parse(sources...)
+	isKnown := map[string]bool{}
+	isRepeated := func(s spec.Source) bool { // a file can be named beside its folder
+		path, err := filepath.Abs(s.Name)
+		wasKnown := err == nil && isKnown[path]
+		isKnown[path] = true
+		return wasKnown
+	}
+	return spec.Parse(slices.DeleteFunc(sources, isRepeated)...)
 }
 
 func readSources(path string) (sources []spec.Source, _ error) {

@@ -67,7 +67,9 @@ func (r *Run) readState(ctx context.Context, f *spec.File) (*plan.State, error) 
 		errs = append(errs, in.readACLs(ctx), in.readCallerOperations(ctx))
 	}
 	if mayRemoveCredentials {
-		in.state.NodeMechanisms = nodeMechanisms(ctx, r.Client)
+		settings := acl.BrokerSettings(ctx, r.Client)
+		in.state.NodeMechanisms = mechanismsIn(settings, prop.SASLMechanismInterBrokerProtocol.Name(), prop.SASLMechanismControllerProtocol.Name())
+		in.state.OfferedMechanisms = mechanismsIn(settings, prop.SASLEnabledMechanisms.Name())
 	}
 	return &in.state, errors.Join(errs...)
 }
@@ -83,10 +85,14 @@ func (r *reader) hasUndeclaredMechanism(declared []spec.User) bool {
 	return false
 }
 
-// nodeMechanisms returns all SCRAM mechanisms if the brokers do not show their settings.
-func nodeMechanisms(ctx context.Context, cl *kgo.Client) []string {
-	settings := acl.BrokerSettings(ctx, cl)
-	used := settings[prop.SASLMechanismInterBrokerProtocol.Name()] + settings[prop.SASLMechanismControllerProtocol.Name()]
+// mechanismsIn returns the SCRAM mechanisms that these keys name, for any listener. It returns all if the brokers do not show them.
+func mechanismsIn(settings map[string]string, keys ...string) []string {
+	used := ""
+	for key, value := range settings {
+		if slices.ContainsFunc(keys, func(name string) bool { return strings.HasSuffix(key, name) }) {
+			used += value
+		}
+	}
 	isUnused := func(mechanism string) bool { return used != "" && !strings.Contains(used, mechanism) }
 	return slices.DeleteFunc(slices.Clone(spec.Mechanisms), isUnused)
 }

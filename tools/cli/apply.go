@@ -41,7 +41,8 @@ needed for one is not pruned. The caller counts as a super user if it is node, o
 than the ACLs grant. Rights that come from allow.everyone.if.no.acl.found are not protected.
 
 A user with mechanisms loses its other credential, also without --prune. The credential is kept, with a warning,
-if the nodes may use it, or if it is the caller's and the caller does not log in with a declared mechanism.
+if no listener offers a declared mechanism, if the nodes may use it, or if it belongs to one of the principals
+above. Only the caller can remove its own, by logging in with a declared mechanism.
 
 Passwords are compared with the stored keys if the caller has ALTER and CLUSTER_ACTION on a cluster of gregor.
 Otherwise the command logs in as each user, so a changed password causes failed logins in the broker's log.

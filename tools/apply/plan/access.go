@@ -74,13 +74,16 @@ func (p *planner) planUser(u spec.User) {
 	present := p.state.Users[u.Name].Iterations
 	iterations := p.planPassword(u)
 	lacks := func(mechanism string) bool { return present[mechanism] == 0 && iterations[mechanism] == 0 }
+	isOffered := func(mechanism string) bool { return slices.Contains(p.state.OfferedMechanisms, mechanism) }
 	for _, mechanism := range slices.Sorted(maps.Keys(present)) {
 		switch {
 		case u.Mechanisms == nil || slices.Contains(u.Mechanisms, mechanism):
 		case slices.ContainsFunc(u.Mechanisms, lacks):
 			p.warn(u.At.Sprintf("%s keeps %s until it has a password for the declared mechanism", u.Name, mechanism))
+		case !slices.ContainsFunc(u.Mechanisms, isOffered):
+			p.warn(u.At.Sprintf("%s keeps %s, because no listener offers the declared mechanism: declare both", u.Name, mechanism))
 		case p.needsCredential(u, mechanism):
-			p.warn(u.At.Sprintf("%s keeps %s, because the nodes or this command may authenticate with it: declare it", u.Name, mechanism))
+			p.warn(u.At.Sprintf("%s keeps %s, because the nodes, the administrator or this command may authenticate with it: declare it", u.Name, mechanism))
 		default:
 			delete(iterations, mechanism) // the caller's password is set after the removal
 			p.RemovedCredentials = append(p.RemovedCredentials, Credential{u.At, u.Name, mechanism})
@@ -89,15 +92,14 @@ func (p *planner) planUser(u spec.User) {
 	}
 }
 
-// needsCredential reports whether the caller or the nodes may authenticate with an undeclared mechanism of a user.
-// A login with PLAIN can depend on either credential, so the caller must use a declared mechanism.
+// needsCredential reports whether a protected principal or a node may authenticate with an undeclared mechanism of a user.
+// Only the caller is known not to, if it uses a declared mechanism. A login with PLAIN can depend on either credential.
 func (p *planner) needsCredential(u spec.User, mechanism string) bool {
 	who := userPrefix + u.Name
-	mayBeCaller := u.Name == p.Caller || p.Caller == "" && p.protected[who]
-	callerNeedsIt := mayBeCaller && !slices.Contains(u.Mechanisms, p.CallerMechanism)
 	isNode := who == nodePrincipal || p.vital[who]
 	mayBeNode := !p.hasACL[who] && slices.Contains(p.state.NodeMechanisms, mechanism)
-	return callerNeedsIt || isNode || mayBeNode
+	usesDeclared := u.Name == p.Caller && slices.Contains(u.Mechanisms, p.CallerMechanism)
+	return isNode || mayBeNode || p.protected[who] && !usesDeclared
 }
 
 // planPassword returns the Iterations of the Password that it adds to the plan, or nil if it adds none.

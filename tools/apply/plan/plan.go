@@ -28,8 +28,8 @@ type State struct {
 	LacksAuthorizer bool
 	// CallerOperations has bit n set if the brokers allow the caller operation n on the cluster.
 	CallerOperations int32
-	// NodeMechanisms are the SCRAM mechanisms with which the nodes may authenticate.
-	NodeMechanisms []string
+	// NodeMechanisms are the SCRAM mechanisms with which the nodes may authenticate, and OfferedMechanisms those of any listener.
+	NodeMechanisms, OfferedMechanisms []string
 }
 
 // Topic is an existing topic.

@@ -181,12 +181,15 @@ func TestNarrowedMechanisms(t *testing.T) {
 		"the caller uses PLAIN":             {"u", both, Options{Caller: "u", CallerMechanism: "PLAIN"}, nil, ""},
 		"the caller uses the other one":     {"u", both, Options{Caller: "u", CallerMechanism: sha512}, nil, removed},
 		"an unknown caller may be admin":    {"admin", both, Options{}, nil, ""},
+		"admin, for another caller":         {"admin", both, Options{Caller: "ci", CallerMechanism: sha512}, nil, ""},
 		"the nodes may use it":              {"u", both, Options{}, []string{sha256}, ""},
 		"the nodes use the other mechanism": {"u", both, Options{}, []string{sha512}, removed},
 		"node":                              {"node", both, Options{Caller: "admin"}, nil, ""},
 	} {
-		s := &State{Users: map[string]User{c.user: c.present}, NodeMechanisms: c.nodes}
+		s := &State{Users: map[string]User{c.user: c.present}, NodeMechanisms: c.nodes, OfferedMechanisms: spec.Mechanisms}
 		u := spec.User{Name: c.user, Password: "secret", Mechanisms: []string{sha512}, KeepManualPassword: true}
 		expect(t, name, outcome(&spec.File{Users: []spec.User{u}}, s, c.options), c.want)
 	}
+	s := &State{Users: map[string]User{"u": both}, OfferedMechanisms: []string{sha256}}
+	expect(t, "no listener offers the other one", outcome(parse(t, "users: [{name: u, mechanisms: SCRAM-SHA-512}]"), s, Options{}), "")
 }
