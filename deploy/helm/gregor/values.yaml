@@ -3,7 +3,7 @@
 # The default is the image of the chart's own version: see Chart.yaml. The chart needs that image or a newer one.
 image:
   repository: "" # such as registry.example.com/gregor
-  tag: ""
+  tag: "" # put a number in quotes, or use --set-string
   digest: "" # such as sha256:...
   name: "" # a whole reference. The three values above replace their part of it
   pullPolicy: IfNotPresent
@@ -130,7 +130,8 @@ console:
   resources: {} # {} requests 64Mi, with a limit of 512Mi
 
 # Each installation and upgrade passes these to `gregor apply`. A topic is never deleted.
-# An existing topic keeps its replicas, and any further partitions. An ACL names a topic, a group, a transactionalId or "cluster: true", and may
+# An existing topic keeps its replicas, and any further partitions. An internal topic gets only its config.
+# An ACL names a topic, a group, a transactionalId or "cluster: true", and may
 # have a host, "prefixed: true" and "permission: deny".
 topics: [] # such as [{name: orders, partitions: 12, replicas: 3, config: {retention.ms: 86400000}}]
 acls: [] # such as [{principal: "User:alice", operations: [read, write], topic: orders}]

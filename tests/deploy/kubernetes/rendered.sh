@@ -73,7 +73,8 @@ image_of() { helm template $chart -s templates/nodes.yaml "$@" | sed -n 's/^ *im
 
 check_images() {
   is localhost/gregor:dev image_of
-  is localhost/gregor:7 image_of --set image.tag=7
+  is localhost/gregor:7 image_of --set-string image.tag=7
+  refuses 'want string' image_of -f <(echo 'image: {tag: 1.0}')
   is host:5000/gregor:dev image_of --set image.repository=host:5000/gregor
   is host:5000/gregor image_of --set image.name=host:5000/gregor
   is host:5000/gregor:new image_of --set image.name=host:5000/gregor:old@sha256:0a,image.tag=new
@@ -107,6 +108,11 @@ check_first_sync() {
   has "$before | $references | length == 7 and all(.optional)"
   render $chart "${flags[@]}" --is-upgrade
   has "$before | $references | every(.optional == null)"
+}
+
+check_internal_topics() {
+  render $chart --set-json 'topics=[{"name": "__consumer_offsets", "partitions": 50, "config": {"segment.bytes": 10485760}}]'
+  has 'file("internal-settings") == "__consumer_offsets segment.bytes=10485760\n" and (file("declared.yaml") | contains("{") | not)'
 }
 
 check_pruning() {

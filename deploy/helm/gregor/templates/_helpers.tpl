@@ -125,7 +125,7 @@ volumes:
 {{- $whole := $image.name | default (print (index .Chart.Annotations "gregor/image") ":" .Chart.AppVersion) }}
 {{- $version := regexFind "(:[^:/@]+)?(@.*)?$" $whole }}
 {{- $repository := $image.repository | default (trimSuffix $version $whole) }}
-{{- with $image.tag }}{{ $version = print ":" (ternary . (toJson .) (kindIs "string" .)) }}{{ end }}
+{{- with $image.tag }}{{ $version = print ":" . }}{{ end }}
 {{- with $image.digest }}{{ $version = print (splitList "@" $version | first) "@" . }}{{ end }}
 {{- print $repository $version }}
 {{- end }}
