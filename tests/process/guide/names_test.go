@@ -111,7 +111,7 @@ var (
 		bootstrap.servers linger.ms batch.size delivery.timeout.ms enable.auto.commit ssl.crl.location message.timestamp.difference.max.ms external.enabled
 		metadata.recovery.strategy buffer.memory fetch.max.wait.ms max.in.flight.requests.per.connection max.partition.fetch.bytes
 		auto.commit.interval.ms host.docker.internal key.separator max.block.ms metadata.max.age.ms receive.message.max.bytes server.log
-		listener.name.clients redpanda.remote.write write.caching`)
+		listener.name.clients redpanda.remote.write write.caching brokers.replicas ca.crt tls.crt`)
 )
 
 func isKey(name string) bool {
