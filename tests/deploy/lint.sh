@@ -46,7 +46,6 @@ check_all_values
 check_images
 check_revisions
 check_first_sync
-check_internal_topics
 check_pruning
 check_backup
 check_mirror

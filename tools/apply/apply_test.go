@@ -209,6 +209,20 @@ func TestSickClusterCanBeChanged(t *testing.T) {
 	s.expect("Applied 1 change", "admin", "topics: [{name: moving, replicas: 1}, {name: leaderless, config: {retention.ms: 1h}}]", "--execute")
 }
 
+func TestInternalTopicGetsSettingsAndIsNotExported(t *testing.T) {
+	s := start(t, 1)
+	const file = "topics: [{name: __consumer_offsets, config: {segment.ms: 1h}}]"
+	s.expect("at its first use", "admin", file, "--execute")
+	_, err := s.Admin.FetchOffsets(s.Ctx, "any")
+	if !errors.Is(err, kerr.GroupIDNotFound) {
+		s.Must(err)
+	}
+	s.expect("Applied 1 change", "admin", file, "--execute", "--prune=settings", "--scope=*")
+	if text := s.export(); strings.Contains(text, "__consumer_offsets") {
+		t.Errorf("the export has an internal topic:\n%s", text)
+	}
+}
+
 func TestQueueStartsWhereItIsDeclared(t *testing.T) {
 	s := start(t, 1)
 	s.CreateTopic("jobs", nil, []int32{1})

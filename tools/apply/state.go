@@ -97,7 +97,7 @@ func mechanismsIn(settings map[string]string, keys ...string) []string {
 	return slices.DeleteFunc(slices.Clone(spec.Mechanisms), isUnused)
 }
 
-// readTopics reads all topics if names is nil.
+// readTopics reads all but the internal topics if names is nil.
 func (r *reader) readTopics(ctx context.Context, names []string) error {
 	found, list, err := topic.Read(ctx, r.Client, names)
 	isPartialExport := names == nil && err != nil
@@ -113,7 +113,8 @@ func (r *reader) readTopics(ctx context.Context, names []string) error {
 	}
 	topics := make(map[string]plan.Topic, len(list))
 	for _, t := range list {
-		if !t.Internal && !admin.IsInternalTopic(t.Topic) {
+		isInternal := t.Internal || admin.IsInternalTopic(t.Topic)
+		if names != nil || !isInternal {
 			topics[t.Topic] = plan.Topic{Partitions: len(t.Partitions), Replicas: t.Replicas}
 		}
 	}

@@ -110,11 +110,6 @@ check_first_sync() {
   has "$before | $references | every(.optional == null)"
 }
 
-check_internal_topics() {
-  render $chart --set-json 'topics=[{"name": "__consumer_offsets", "partitions": 50, "config": {"segment.bytes": 10485760}}]'
-  has 'file("internal-settings") == "__consumer_offsets segment.bytes=10485760\n" and (file("declared.yaml") | contains("{") | not)'
-}
-
 check_pruning() {
   refuses together helm template $chart --set 'prune.kinds={acls}'
   refuses 'needs auth.secret' helm template $chart --set 'prune.kinds={users},prune.scope={*}'

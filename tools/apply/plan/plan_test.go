@@ -92,6 +92,21 @@ func TestTopicsAndQueues(t *testing.T) {
 	expect(t, "another scope", outcome(f, s, Options{Prune: []string{Settings}, Scope: []string{"shop."}}), "")
 }
 
+func TestInternalTopicsOnlyGetSettings(t *testing.T) {
+	compacted := transfer.Settings{Own: map[string]string{"cleanup.policy": "compact"}}
+	s := &State{Topics: map[string]Topic{"__consumer_offsets": {50, 3, compacted}}}
+	for _, c := range [][2]string{
+		{"topics: [{name: __consumer_offsets, config: {segment.ms: 9}}]", "+ topic __consumer_offsets: segment.ms 9"},
+		{"topics: [{name: __consumer_offsets, partitions: 51}]", "f:1: the internal topic __consumer_offsets has 50 partitions…"},
+	} {
+		expect(t, c[0], outcome(parse(t, c[0]), s, Options{Prune: []string{Settings}, Scope: []string{Everything}}), c[1])
+	}
+	p, err := Make(parse(t, "topics: [{name: __transaction_state, config: {segment.ms: 9}}]"), s, Options{})
+	if err != nil || len(p.Changes) != 0 || len(p.Warnings) != 1 {
+		t.Errorf("a missing internal topic: got %v, %v", p, err)
+	}
+}
+
 func TestKeptLayoutIsOnlyAWarning(t *testing.T) {
 	s := &State{Topics: map[string]Topic{"t": {Partitions: 3, Replicas: 2}}}
 	p, err := Make(parse(t, "topics: [{name: t, partitions: 2, replicas: 3, config: {segment.ms: 9}}]"), s, Options{KeepsLayout: true})

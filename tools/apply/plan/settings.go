@@ -10,6 +10,7 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
+	"github.com/gregorbroker/gregor/tools/admin"
 	"github.com/gregorbroker/gregor/tools/admin/config"
 	"github.com/gregorbroker/gregor/tools/apply/spec"
 	"github.com/gregorbroker/gregor/tools/transfer"
@@ -77,7 +78,8 @@ func (p *planner) planSettings(r resource, wanted map[string]string) Edit {
 		edit.Set[key] = value
 		p.show(r.change(action, key, &value))
 	}
-	if !p.prunes(Settings, r.name) {
+	isInternal := r.kind == topicKind && admin.IsInternalTopic(r.name) // the brokers have set keys such as cleanup.policy
+	if isInternal || !p.prunes(Settings, r.name) {
 		return edit
 	}
 	for _, key := range slices.Sorted(maps.Keys(r.present.Own)) {

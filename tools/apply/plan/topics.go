@@ -74,6 +74,10 @@ func (p *planner) planTopics() {
 			p.alterTopic(t, present)
 			continue
 		}
+		if admin.IsInternalTopic(t.Name) {
+			p.warn(t.At.Sprintf("the brokers create %s at its first use: apply its settings again after that", t.Name))
+			continue
+		}
 		metricName := strings.ReplaceAll(t.Name, ".", "_")
 		if other, collides := newNames[metricName]; collides {
 			p.problems.Add(t.At, "the topic %s collides with %s at %v, because '.' and '_' count as equal: rename one", t.Name, other.Name, other.At)
@@ -97,24 +101,31 @@ func (p *planner) createTopic(t spec.Topic) {
 
 func (p *planner) alterTopic(t spec.Topic, present Topic) {
 	changesBefore := len(p.Changes)
-	if t.Replicas > 0 && t.Replicas != present.Replicas {
-		p.rejectLayout(t.At.Of("replicas"), "the replication factor of %s is %d: write that, or first run 'gregor topic set-replicas %[1]s %[3]d'",
-			t.Name, present.Replicas, t.Replicas)
-	}
-	if t.Partitions > 0 && t.Partitions < present.Partitions {
-		p.rejectLayout(t.At.Of("partitions"), "the topic %s has %d partitions, and cannot have fewer: write %[2]d", t.Name, present.Partitions)
-	}
-	if t.Partitions > present.Partitions {
-		p.show(Change{Action: Alter, Kind: "topic", Name: t.Name, Key: "partitions",
-			Old: strconv.Itoa(present.Partitions), New: strconv.Itoa(t.Partitions)})
-		p.GrownTopics = append(p.GrownTopics, t)
-	}
+	p.planLayout(t, present)
 	edit := p.planSettings(resource{kind: topicKind, name: t.Name, at: t.At, present: present.Settings}, t.Config)
 	if !edit.isEmpty() {
 		p.TopicEdits = append(p.TopicEdits, edit)
 	}
 	if len(p.Changes) > changesBefore && present.isClosed() {
 		p.problems.Add(t.At, "a mirror or a restore manages the topic %s: change it after that has finished", t.Name)
+	}
+}
+
+func (p *planner) planLayout(t spec.Topic, present Topic) {
+	if t.Replicas > 0 && t.Replicas != present.Replicas {
+		p.rejectLayout(t.At.Of("replicas"), "the replication factor of %s is %d: write that, or first run 'gregor topic set-replicas %[1]s %[3]d'",
+			t.Name, present.Replicas, t.Replicas)
+	}
+	switch {
+	case t.Partitions == 0 || t.Partitions == present.Partitions:
+	case t.Partitions < present.Partitions:
+		p.rejectLayout(t.At.Of("partitions"), "the topic %s has %d partitions, and cannot have fewer: write %[2]d", t.Name, present.Partitions)
+	case admin.IsInternalTopic(t.Name): // coordinators find their state by the number of partitions
+		p.rejectLayout(t.At.Of("partitions"), "the internal topic %s has %d partitions, and cannot have more: write %[2]d", t.Name, present.Partitions)
+	default:
+		p.show(Change{Action: Alter, Kind: "topic", Name: t.Name, Key: "partitions",
+			Old: strconv.Itoa(present.Partitions), New: strconv.Itoa(t.Partitions)})
+		p.GrownTopics = append(p.GrownTopics, t)
 	}
 }
 

@@ -11,7 +11,6 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/sasl"
-	"github.com/gregorbroker/gregor/tools/admin"
 	"github.com/gregorbroker/gregor/tools/transfer"
 	"github.com/gregorbroker/gregor/tools/transfer/archive"
 )
@@ -121,9 +120,6 @@ func parseTopic(e *entry) Topic {
 		Partitions: e.count("partitions", math.MaxInt32), Replicas: e.count("replicas", math.MaxInt16)}
 	if configs.CheckTopicName(t.Name) != nil {
 		e.fail("name", "%q is no name for a topic: use up to %d letters, digits, '.', '_' and '-'", t.Name, configs.MaxTopicName)
-	}
-	if admin.IsInternalTopic(t.Name) {
-		e.fail("name", "the brokers manage the topic %s: remove this entry", t.Name)
 	}
 	e.declare("topic " + t.Name)
 	return t

@@ -109,25 +109,10 @@ apply_declared() {
   fail 'correct the values topics, acls and prune, or the Secret of auth.secret'
 }
 
-# The brokers create an internal topic at its first use.
-set_internal_settings() {
-  local topic setting existing
-  [[ -s /etc/gregor/internal-settings ]] || return 0
-  existing=$(gregor topic list -o json) || true # a sick partition is an error
-  while read -r topic setting; do
-    if [[ $existing == *"\"$topic\""* ]]; then
-      gregor config set -- topic "$topic" "$setting" </dev/null
-    else
-      echo "warning: $topic does not exist yet, so a later upgrade sets $setting"
-    fi
-  done </etc/gregor/internal-settings
-}
-
 after() {
   check_passwords
   chart after
   apply_declared "$@"
-  set_internal_settings
 }
 
 image_knows_chart || fail 'refused: the image is older than this chart. Set image.tag to a newer one, or image.name to ""'

@@ -124,34 +124,15 @@ be voters. The others may be: see is_only_broker in start.sh.
 {{- end }}
 {{- end }}
 
-{{/* The topics of the values as JSON, with settings as strings. "internal" has those that `gregor apply` leaves to the brokers. */}}
-{{- define "gregor.topics" -}}
-{{- $topics := dict "internal" list "ordinary" list }}
+{{/* The values topics and acls as a file of `gregor apply`. That command rejects a repeated ACL, which the values may contain. */}}
+{{- define "gregor.declared" -}}
+topics: [
 {{- range .Values.topics }}
 {{- $config := dict }}
 {{- range $key, $value := .config }}
 {{- $_ := set $config $key (ternary $value (include "gregor.value" (list $key $value)) (kindIs "string" $value)) }}
 {{- end }}
-{{- $kind := has .name (list "__consumer_offsets" "__transaction_state" "__share_group_state" "__remote_log_metadata") | ternary "internal" "ordinary" }}
-{{- $_ := set (omit . "config") "config" $config | mustAppend (get $topics $kind) | set $topics $kind }}
-{{- end }}
-{{- toJson $topics }}
-{{- end }}
-
-{{/* A line "TOPIC KEY=VALUE" for each setting of an internal topic. */}}
-{{- define "gregor.internalSettings" -}}
-{{- range $topic := (include "gregor.topics" . | fromJson).internal }}
-{{- range $key, $value := .config }}
-{{- printf "%s %s=%s\n" $topic.name $key $value }}
-{{- end }}
-{{- end }}
-{{- end }}
-
-{{/* The values topics and acls as a file of `gregor apply`. That command rejects a repeated ACL, which the values may contain. */}}
-{{- define "gregor.declared" -}}
-topics: [
-{{- range (include "gregor.topics" . | fromJson).ordinary }}
-  {{ toJson . }},
+  {{ set (omit . "config") "config" $config | toJson }},
 {{- end }}
 ]
 acls: [

@@ -28,7 +28,6 @@ data:
   {{- include "gregor.nodes" $ | trim | nindent 2 }}
   {{- include "gregor.revisions" $ | indent 2 }}
   {{- if eq $step "after" }}
-  internal-settings: {{ include "gregor.internalSettings" $ | toJson }}
   declared.yaml: |
     {{- include "gregor.declared" $ | nindent 4 }}
   {{- end }}
