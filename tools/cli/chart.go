@@ -19,7 +19,7 @@ func ChartCommand() *cobra.Command {
 }
 
 // newChartJobs adds the flags of the connection and of the release to a command.
-func newChartJobs(cmd *cobra.Command) *chart.Jobs {
+func newChartJobs(cmd *cobra.Command) (*chart.Jobs, *Options) {
 	o := &Options{SkipQuorumCheck: true}
 	o.Register(cmd)
 	j := &chart.Jobs{Open: o.Open, Report: func(reason string) { fmt.Fprintln(cmd.ErrOrStderr(), "waiting:", human.Text(reason)) }}
@@ -35,7 +35,7 @@ func newChartJobs(cmd *cobra.Command) *chart.Jobs {
 		}
 		return command.NoArgs(cmd, args)
 	}
-	return j
+	return j, o
 }
 
 func newChartBeforeCommand() *cobra.Command {
@@ -43,13 +43,16 @@ func newChartBeforeCommand() *cobra.Command {
 		Use: "before", Short: "Wait until a change may stop its pods, and print the brokers to drain",
 		Example: "  gregor chart before --cluster-id \"$CLUSTER_ID\" --brokers 0,1,2 --voters 0,1,2 --possible-voters 0,1,2",
 	}
-	j := newChartJobs(cmd)
+	j, o := newChartJobs(cmd)
 	cmd.Flags().BoolVar(&j.RestartsBrokers, "restarts-brokers", false, "the change replaces the pods of the brokers")
 	cmd.Flags().BoolVar(&j.RestartsControllers, "restarts-controllers", false, "the change replaces the pods of the separate controllers")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		surplus, err := j.Before(cmd.Context())
 		if err != nil {
 			return fmt.Errorf("refused: %w", err)
+		}
+		if o.JSON() {
+			return command.JSON(cmd.OutOrStdout(), []map[string][]int32{{"drain": append([]int32{}, surplus...)}})
 		}
 		_, err = fmt.Fprintln(cmd.OutOrStdout(), human.Join(surplus, " "))
 		return err
@@ -62,9 +65,13 @@ func newChartAfterCommand() *cobra.Command {
 		Use: "after", Short: "Remove the drained and stopped nodes, and wait until the new ones have joined",
 		Example: "  gregor chart after --cluster-id \"$CLUSTER_ID\" --brokers 0,1,2 --voters 0,1,2 --possible-voters 0,1,2",
 	}
-	j := newChartJobs(cmd)
+	j, o := newChartJobs(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return j.After(cmd.Context(), command.DryRun(cmd), printLinesTo(cmd.OutOrStdout()))
+		announce := printLinesTo(cmd.OutOrStdout())
+		if o.JSON() {
+			announce = func(change string) { _ = command.JSON(cmd.OutOrStdout(), []map[string]string{{"change": change}}) }
+		}
+		return j.After(cmd.Context(), command.DryRun(cmd), announce)
 	}
 	return command.Acts(cmd)
 }

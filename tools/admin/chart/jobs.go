@@ -50,11 +50,14 @@ func (j *Jobs) Before(ctx context.Context) (surplus []int32, _ error) {
 		if err != nil {
 			return err
 		}
+		_, leaving := split(s.brokers, j.Brokers)
+		surplus = idsOf(leaving)
+		if !j.dependsOnHealth(s) {
+			return nil
+		}
 		if err := probeAll(ctx, s.brokers, s.voters); err != nil {
 			return err
 		}
-		_, leaving := split(s.brokers, j.Brokers)
-		surplus = idsOf(leaving)
 		return j.checkChange(s)
 	}
 	var pods readiness

@@ -84,8 +84,14 @@ func (r Release) checkClusterID(actual string) error {
 	return nil
 }
 
-// checkChange returns nil if Kubernetes may stop the pods that the change stops. A change that stops none always passes,
+// dependsOnHealth reports whether the change restarts pods or removes voters. Any other change passes at once,
 // because it may be the fix for a sick node. Brokers that leave do not count, because they are drained first.
+func (r Release) dependsOnHealth(s state) bool {
+	_, leaving := split(s.voters, r.PossibleVoters)
+	return r.RestartsBrokers || r.RestartsControllers || len(leaving) > 0
+}
+
+// checkChange returns nil if Kubernetes may stop the pods that the change stops.
 func (r Release) checkChange(s state) error {
 	brokers, _ := split(s.brokers, r.Brokers)
 	voters, leaving := split(s.voters, r.PossibleVoters)

@@ -61,7 +61,11 @@ func TestChangeWaitsOnlyIfAHealthyPodStops(t *testing.T) {
 	} {
 		r := Release{Brokers: firstIDs(c.wantedBrokers), PossibleVoters: firstIDs(c.wantedVoters),
 			RestartsBrokers: c.restarts == "brokers", RestartsControllers: c.restarts == "controllers"}
-		expect(t, c.name, r.checkChange(state{nodesOf(c.brokers), nodesOf(c.voters)}), c.want)
+		s := state{nodesOf(c.brokers), nodesOf(c.voters)}
+		expect(t, c.name, r.checkChange(s), c.want)
+		if c.want != "" && !r.dependsOnHealth(s) {
+			t.Errorf("%s: the Job would not probe the nodes", c.name)
+		}
 	}
 }
 
