@@ -12,7 +12,7 @@ export GO
 COMPILE = GOGC=off GOMEMLIMIT=1GiB $(GO)
 SELECT  = $(if $(ONLY),-run '$(ONLY)') $(if $(SKIP),-skip '$(SKIP)')
 # Under CI, a test fails if it is skipped for a reason that .ci/skips does not list.
-GOTEST  = $(if $(CI),$(GO) run ./tests/rig/gotest,$(GO) test) -vet=off -timeout 60m
+GOTEST  = $(if $(CI),$(GO) run ./tests/rig/gotest,$(GO) test) -vet=off -timeout 40m
 SHORT  ?= -short
 TESTED  = $(abspath $(or $(GREGOR_TEST_BINARY),.cache/gregor))
 TEST    = RAPID_SEED=$${RAPID_SEED-1} GREGOR_TEST_BINARY='$(TESTED)' $(GOTEST) $(SHORT) $(SELECT)

@@ -42,6 +42,26 @@ func TestSuitesNameTargetsAndPathsThatExist(t *testing.T) {
 	}
 }
 
+// go test passes if its pattern matches no test.
+func TestPrefixesOfGoTestsExist(t *testing.T) {
+	var tests string
+	for _, pattern := range []string{"../../*/*_test.go", "../../*/*/*_test.go", "../../*/*/*/*_test.go"} {
+		files, _ := filepath.Glob(pattern)
+		for _, file := range files {
+			if text := read(t, strings.TrimPrefix(file, "../../")); strings.Contains(text, "func TestScale") {
+				tests += text
+			}
+		}
+	}
+	for _, p := range realParts(t) {
+		for _, prefix := range p.cases {
+			if p.target == "scale-tests" && !strings.Contains(tests, "func "+prefix) {
+				t.Errorf("%s selects %s, which is no prefix of a test", p.name, prefix)
+			}
+		}
+	}
+}
+
 func TestEveryDeploymentTestHasAPart(t *testing.T) {
 	var want []string
 	for _, m := range regexp.MustCompile(`(?m)^test_(\w+)\(\)`).FindAllStringSubmatch(read(t, "tests/deploy/kubernetes/cases.sh"), -1) {
@@ -103,7 +123,7 @@ func selects(makeArguments []string, name string) bool {
 }
 
 func TestMistypedLinesAreRefused(t *testing.T) {
-	for _, text := range []string{"a test", "suite", "suite s\na", "suite s\nsuite t x/", "suite s\nrequired x/"} {
+	for _, text := range []string{"a test", "suite", "suite s\na", "suite s\nsuite t x/", "suite s\nrequired x/", "suite s\na x\na y"} {
 		if _, err := parse(text); err == nil {
 			t.Errorf("%q was accepted, want an error", text)
 		}
@@ -128,10 +148,10 @@ func TestTheRunFollowsFromTheCommit(t *testing.T) {
 		program() { printf '#!/bin/sh\n%s\n' "$2" >$1; chmod +x $1; }
 		`
 	const setUp = `git init -q -b main; mkdir -p server web queue tests/lint; printf 'bin\n.cache\n' >.gitignore
-		program bin/make 'echo "@$1"; [ "$1" != "$STOPS" ] || { kill $RUN; sleep 60; echo @survived; }; [ "$1" != "$FAILS" ]'
+		program bin/make 'echo "@$1$ONLY$MAKEFLAGS"; [ "$1" != "$STOPS" ] || { kill $SIGNAL $RUN; sleep 60; echo @survived; }; [ "$1" != "$FAILS" ]'
 		program bin/go 'shift 2; ci "$@"'; program tests/lint/go true
 		printf '%s\n' 'suite always' 'test test' 'suite race' 'nodes race' 'required server/' 'suite web' 'pages browser' \
-			'required web/' 'suite queues' 'jobs jobs' 'required queue/' 'slow slow' >.ci/suites; commit`
+			'required web/' 'required styles/' 'suite queues' 'jobs jobs' 'required queue/' 'slow slow' >.ci/suites; commit`
 	for _, c := range []struct{ script, want string }{
 		{setUp, ""},
 		{".ci/run", "@test@race@browser@jobs"}, // without a history, everything has changed
@@ -149,6 +169,9 @@ func TestTheRunFollowsFromTheCommit(t *testing.T) {
 		// After a complete run, the next one starts from the beginning. A signal also ends the running part.
 		{"! STOPS=browser bash -c 'RUN=$$ exec .ci/run all'", "@test@race@browser"},
 		{".ci/run queues/jobs; .ci/run all", "@jobs@browser@slow"},
+		{"! SIGNAL=-HUP STOPS=race bash -c 'RUN=$$ exec .ci/run all'", "@test@race"},
+		// A later failure counts, and the caller's flags do not reach a part.
+		{"! FAILS=test .ci/run always && ONLY=x MAKEFLAGS=i .ci/run all", "@test@test@race@browser@jobs@slow"},
 		{"! .ci/run mistyped", ""},
 		{"! BASE=mistyped .ci/run", ""},
 		// Without a base, a change of a core may be older than the compared commits.

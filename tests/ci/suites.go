@@ -31,11 +31,15 @@ func parse(text string) ([]part, error) {
 		case words[0] == "suite" && len(words) == 2:
 			suite = part{suite: words[1]}
 		case words[0] == "required" && followsPart:
-			all[len(all)-1].requiredBy = words[1:]
+			last := &all[len(all)-1]
+			last.requiredBy = append(last.requiredBy, words[1:]...)
 		default:
 			p, ok := parsePart(suite, words)
 			if !ok {
 				return nil, fmt.Errorf("line %d: want PART TARGET below a suite, got %q", i+1, line)
+			}
+			if slices.ContainsFunc(all, func(other part) bool { return other.name == p.name }) {
+				return nil, fmt.Errorf("line %d: the part %s exists already", i+1, p.name)
 			}
 			all = append(all, p)
 		}

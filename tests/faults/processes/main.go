@@ -45,7 +45,7 @@ var (
 	binary   = flag.String("binary", "", "gregor's binary (default bin/gregor)")
 	combined = flag.Bool("combined", false, "run three nodes that are broker and controller")
 	debug    = flag.String("debug", "", "what librdkafka logs, such as eos,protocol")
-	duration = flag.Duration("duration", 5*time.Minute, "no fault begins after this time")
+	duration = flag.Duration("duration", 5*time.Minute, "no fault is repeated after this time")
 	only     = flag.String("run", "", "use the faults whose name matches this regular expression")
 	skipped  = flag.String("skip", "^$", "leave out the faults whose name matches this regular expression")
 	seed     = flag.Uint64("seed", uint64(time.Now().UnixNano()), "chooses the order of the faults and the nodes that they strike")

@@ -49,15 +49,17 @@ func drawRound(chosen []fault, random *rand.Rand) []fault {
 	return append(once, again...)
 }
 
-// strikeUntil uses one round of faults after another until the deadline. It returns an error if the cluster or a client
-// has not recovered. It is a violation if a fault exceeds its limit of pauses twice.
+// strikeUntil uses one round of faults after another until the deadline, and each fault at least once. It returns an
+// error if the cluster or a client has not recovered. It is a violation if a fault exceeds its limit of pauses twice.
 func (c *cluster) strikeUntil(deadline time.Time, chosen []fault, l *traffic) error {
 	random := rand.New(rand.NewPCG(*seed, 0))
-	for round := []fault(nil); time.Now().Before(deadline); round = round[1:] {
+	var round []fault
+	for used := 0; used < len(chosen) || time.Now().Before(deadline); used++ {
 		if len(round) == 0 {
 			round = drawRound(chosen, random)
 		}
 		f, own := round[0], random.Uint64()
+		round = round[1:]
 		tooLong, err := c.strike(f, l, own)
 		if err == nil && tooLong != nil { // a busy machine may have been the cause, but hardly twice
 			tooLong, err = c.strike(f, l, own)

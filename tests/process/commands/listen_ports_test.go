@@ -12,7 +12,7 @@ func TestWildcardListeners(t *testing.T) {
 	t.Parallel()
 	l, err := net.Listen("tcp6", "[::1]:0")
 	if err != nil {
-		t.Skip("no IPv6: ", err)
+		t.Skip("this machine has no IPv6: ", err)
 	}
 	l.Close()
 	for _, listeners := range []string{"PLAINTEXT://0.0.0.0:%[1]d", "PLAINTEXT://[::]:%[1]d", "PLAINTEXT://0.0.0.0:%[1]d,SIX://[::1]:%[1]d", "PLAINTEXT://0.0.0.0:%[1]d,SIX://[::]:%[1]d"} {
