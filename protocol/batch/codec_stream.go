@@ -189,7 +189,7 @@ func compressStream(out *appendWriter, c Codec, level int) (io.WriteCloser, erro
 		w := lz4.NewWriter(out)
 		return w, configureLz4(w, level)
 	case Zstd:
-		return newZstdEncoder(out, zstd.EncoderLevelFromZstd(level))
+		return newZstdEncoder(out, zstdSpeed(level))
 	}
 	return nil, fmt.Errorf("%w: %v", ErrInvalid, c)
 }

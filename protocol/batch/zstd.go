@@ -24,7 +24,7 @@ const (
 	zstdSlack = 64
 )
 
-// zstdEncoders has a pool for each of the four speeds of the library.
+// zstdEncoders has a pool for each result of zstdSpeed.
 var zstdEncoders [zstd.SpeedBestCompression + 1]bubble.Pool
 
 var zstdDecoders = bubble.Pool{New: func() any {
@@ -38,13 +38,18 @@ var zstdDecoders = bubble.Pool{New: func() any {
 	return d
 }}
 
+// zstdSpeed leaves out the library's slowest speed, which needs up to 40 times the CPU of the next one.
+func zstdSpeed(level int) zstd.EncoderLevel {
+	return min(zstd.EncoderLevelFromZstd(level), zstd.SpeedBestCompression)
+}
+
 func newZstdEncoder(out io.Writer, speed zstd.EncoderLevel) (*zstd.Encoder, error) {
 	return zstd.NewWriter(out, zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(speed),
 		zstd.WithLowerEncoderMem(true), zstd.WithZeroFrames(true))
 }
 
 func compressZstd(dst []byte, level int, src []byte) ([]byte, error) {
-	speed := zstd.EncoderLevelFromZstd(level)
+	speed := zstdSpeed(level)
 	pool := &zstdEncoders[speed]
 	e, _ := pool.Get().(*zstd.Encoder)
 	if e == nil {
