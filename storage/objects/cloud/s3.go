@@ -82,10 +82,24 @@ func s3Retries(o *retry.StandardOptions) {
 		delay := backoff.Delay(firstRetryDelay, maxRetryDelay, attempt)
 		return delay - rand.N(delay/2), nil
 	})
+	o.Retryables = slices.Insert(o.Retryables, 0, retry.IsErrorRetryable(retry.IsErrorRetryableFunc(noRetryWithRejectedKeys)))
 	o.Retryables = append(o.Retryables,
 		retry.RetryableHTTPStatusCode{Codes: map[int]struct{}{http.StatusRequestTimeout: {}, http.StatusTooManyRequests: {}}},
 		retry.RetryableErrorCode{Codes: map[string]struct{}{"OperationAborted": {}, "ConditionalRequestConflict": {},
 			"KMS.ThrottlingException": {}, "IncompleteBody": {}, "BadDigest": {}, "XAmzContentSHA256Mismatch": {}}})
+}
+
+// rejectsKeys reports whether the server has rejected the credentials with this error code.
+func rejectsKeys(code string) bool {
+	return slices.Contains([]string{"ExpiredToken", "InvalidToken", "TokenRefreshRequired", "InvalidAccessKeyId", "SignatureDoesNotMatch"}, code)
+}
+
+// noRetryWithRejectedKeys keeps the SDK from sending the same credentials again. The method explain renews them first.
+func noRetryWithRejectedKeys(err error) aws.Ternary {
+	if e, is := errors.AsType[smithy.APIError](err); is && rejectsKeys(e.ErrorCode()) {
+		return aws.FalseTernary
+	}
+	return aws.UnknownTernary
 }
 
 // forCompatibleServer omits two additions of the SDK. Proxies and Google's server change Accept-Encoding, which breaks a
@@ -122,15 +136,14 @@ func (s *amazon) explain(err error) *refusal {
 		r.is = objects.ErrNotFound
 	case "NoSuchBucket":
 		r.fix = "create the bucket, or correct its name"
-	case "ExpiredToken", "InvalidToken", "TokenRefreshRequired", "InvalidAccessKeyId", "SignatureDoesNotMatch":
-		if s.credentials != nil {
-			s.credentials.cache.Invalidate()
-			r.renewed, r.fix = true, "check the credentials from "+s.credentials.source
-		}
 	case "RequestTimeTooSkewed":
 		r.fix = "correct the clock of this machine"
 	case "InvalidObjectState":
 		r.fix = "restore the object from the archive, and exclude the prefix from rules that archive objects"
+	}
+	if rejectsKeys(r.code) && s.credentials != nil {
+		s.credentials.cache.Invalidate()
+		r.renewed, r.fix = true, "check the credentials from "+s.credentials.source
 	}
 	s.learnRegion(r, failed.Response.Response)
 	return r
