@@ -25,7 +25,7 @@ func TestHelpBeginsWithPurposeAndExamples(t *testing.T) {
 		path := strings.TrimPrefix(cmd.CommandPath(), "gregor")
 		brief, err := outputOfLine(path + " --help")
 		rest, ok := strings.CutPrefix(brief, cmd.Short+".\n\nExamples:\n"+cmd.Example+"\n")
-		if err != nil || !ok || strings.Contains(rest, "Examples:") {
+		if err != nil || !ok || strings.Contains(rest, "Examples:") || strings.Contains(rest, "[=true") {
 			t.Errorf("gregor%s --help: %v\n%s", path, err, brief)
 		}
 		description, _, _ := strings.Cut(rest, "Usage:")

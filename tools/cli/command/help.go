@@ -37,7 +37,8 @@ func usageWithoutExamples(cmd *cobra.Command) string {
 	cmd.Example = ""
 	usage := cmd.UsageString()
 	cmd.Example = examples
-	return strings.TrimSpace(usage)
+	const switchValues = "[=true|false]" // pflag appends this to each switch, where it reads like a missing argument
+	return strings.TrimSpace(strings.ReplaceAll(usage, switchValues, strings.Repeat(" ", len(switchValues))))
 }
 
 // wordsOf returns the path of a command without the name of the binary.
