@@ -116,6 +116,17 @@ delete_pod() {
   settle
 }
 
+stopped_pod_refuses_connections() {
+  local connect
+  step "$namespace: a stopped pod refuses connections"
+  connect=": </dev/tcp/$(k get pod "$1" -o jsonpath='{.status.podIP}')/9092"
+  k delete pod "$1" --wait=false >/dev/null
+  await 60 refuses 'Connection refused' bash -c "$connect"
+  sleep 2 # by now, Kubernetes would have removed the address of a container that has ended
+  refuses 'Connection refused' bash -c "$connect"
+  settle
+}
+
 delete_all_pods() {
   local before
   step "$namespace: delete all pods"
@@ -258,6 +269,7 @@ test_upgrade() {
   client=(-b "kafka.$namespace.svc.cluster.local:9092")
   install 3 $chart
   roll
+  stopped_pod_refuses_connections kafka-broker-2
   step "$namespace: without a controller, a running pod stays ready"
   frozen=("$(pid_of kafka-broker-1)" "$(pid_of kafka-broker-2)")
   kill -STOP "${frozen[@]}"

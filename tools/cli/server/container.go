@@ -1,0 +1,37 @@
+package server
+
+import (
+	"os"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/gregorbroker/gregor/controller/image"
+	"github.com/gregorbroker/gregor/protocol/ids"
+)
+
+// addressHold is the time for which a container outlives its stopped broker.
+const addressHold = 5 * time.Second
+
+// holdAddress delays the exit of a container's first process, because the container's address disappears with it.
+// Meanwhile a client with outdated metadata is refused, and finds the new leader at once. Afterwards that client would
+// wait for its connection timeout.
+func holdAddress(log *zap.Logger, cluster *image.Cluster, self ids.NodeID) {
+	if os.Getpid() == 1 && hasSuccessor(cluster, self) {
+		log.Info("Waiting until clients have found the other brokers", zap.Duration("time", addressHold))
+		time.Sleep(addressHold)
+	}
+}
+
+// hasSuccessor reports whether a node is a broker, and another broker can take over its clients.
+func hasSuccessor(cluster *image.Cluster, self ids.NodeID) bool {
+	if cluster.Broker(self) == nil {
+		return false
+	}
+	for b := range cluster.EachBroker {
+		if b.ID != self && b.Active() {
+			return true
+		}
+	}
+	return false
+}
