@@ -44,9 +44,6 @@ has_partitions() {
 trap '(($? == 0)) || podman logs --tail 30 node' EXIT
 
 step 'content'
-size=$(podman image inspect -f '{{.Size}}' "$image")
-echo "size: $((size / 1000000)) MB"
-((size <= 65000000)) || fail 'the image is larger than 65 MB'
 inside bash -euo pipefail <<'SCRIPT'
 trap 'echo "FAIL: $BASH_COMMAND" >&2' ERR
 [[ $(id -u) == 1000 && ! -w /usr/bin/gregor && ! -w /etc && ! -w /etc/kafka/docker/run ]]
@@ -128,3 +125,9 @@ gregor topic list >/dev/null
 echo $(((ready - began) / 1000))
 SCRIPT
 done | sort -n | xargs printf 'ready after (ms): %s %s %s %s %s\n'
+
+step 'size'
+trap - EXIT
+size=$(podman image inspect -f '{{.Size}}' "$image")
+echo "size: $((size / 1000000)) MB"
+((size <= 65000000)) || fail 'the image is larger than 65 MB'
