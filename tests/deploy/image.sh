@@ -48,7 +48,7 @@ inside bash -euo pipefail <<'SCRIPT'
 trap 'echo "FAIL: $BASH_COMMAND" >&2' ERR
 [[ $(id -u) == 1000 && ! -w /usr/bin/gregor && ! -w /etc && ! -w /etc/kafka/docker/run ]]
 (($(grep -c 'BEGIN CERTIFICATE' /etc/ssl/certs/ca-certificates.crt) > 100))
-diff <(gregor help scripts | grep -o '^  kafka-[a-z.-]*' | tr -d ' ') <(ls /opt/bitnami/kafka/bin/)
+diff <(gregor help scripts | grep -v -e --bootstrap-server | grep -o '^  kafka-[a-z.-]*' | tr -d ' ') <(ls /opt/bitnami/kafka/bin/)
 [[ -f /usr/share/licenses/go/LICENSE && -f /usr/share/licenses/debian/GPL-3 ]]
 for file in /usr/bin/*; do
   [[ $(readlink "$file") != busybox ]] || grep -qxF "${file##*/}" <<<"$(busybox --list)"
