@@ -40,6 +40,7 @@ func TestLargeSnappyBlockIsDecodedLikeASmallOne(t *testing.T) {
 		plain := repetitive(rnd, keptScratch+1, distance)
 		block := s2.EncodeSnappy(nil, plain)
 		frame := append(binary.BigEndian.AppendUint32(slices.Clone(xerialHeader), uint32(len(block))), block...)
+		//lint:ignore SA1019 some producers send S2 as Snappy
 		inputs := [][]byte{block, slices.Concat(frame, frame), block[:len(block)-1], s2.Encode(nil, plain)}
 		for range 10 {
 			damaged := slices.Clone(block)

@@ -81,6 +81,7 @@ func s2AsSnappy(t *testing.T, value []byte) []byte {
 		t.Fatal(err)
 	}
 	const lengthAt, codecAt = 8, 22
+	//lint:ignore SA1019 the test imitates such a producer
 	v = append(v[:batch.HeaderSize], s2.Encode(nil, v.Payload())...)
 	binary.BigEndian.PutUint32(v[lengthAt:], uint32(len(v)-lengthAt-4))
 	v[codecAt] |= byte(batch.Snappy)
