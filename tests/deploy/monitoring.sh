@@ -7,11 +7,8 @@
 if ! isolated; then
   install_packages curl jq openssl
   install_prometheus
-  if [[ -n ${BINARY:-} ]]; then
-    install -D "$BINARY" "$cache/monitoring/gregor"
-  else
-    CGO_ENABLED=0 go build -tags disable_grpc_modules,grpcnotrace -trimpath -o "$cache/monitoring/gregor" ./cmd/gregor
-  fi
+  [[ -n ${BINARY:-} ]] || make -s build
+  install -D "${BINARY:-bin/gregor}" "$cache/monitoring/gregor"
   isolate 600 "$@"
 fi
 PATH=$cache/monitoring:$PATH
