@@ -3,10 +3,12 @@ package main
 import (
 	"os"
 	"os/exec"
+	"os/signal"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 )
 
@@ -137,6 +139,9 @@ func TestTheRunFollowsFromTheCommit(t *testing.T) {
 			t.Skip(tool, "is missing")
 		}
 	}
+	// Under nohup, the scripts would inherit an ignored SIGHUP, which bash cannot trap.
+	_, stop := signal.NotifyContext(t.Context(), syscall.SIGHUP)
+	defer stop()
 	dir := t.TempDir()
 	if err := os.CopyFS(filepath.Join(dir, ".ci"), os.DirFS("../../.ci")); err != nil {
 		t.Fatal(err)
