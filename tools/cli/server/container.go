@@ -19,7 +19,7 @@ const addressHold = 5 * time.Second
 func holdAddress(log *zap.Logger, cluster *image.Cluster, self ids.NodeID) {
 	if os.Getpid() == 1 && hasSuccessor(cluster, self) {
 		log.Info("Waiting until clients have found the other brokers", zap.Duration("time", addressHold))
-		time.Sleep(addressHold)
+		sleepUntilSignal(addressHold)
 	}
 }
 

@@ -74,6 +74,19 @@ func watchSignals(stop, quit <-chan os.Signal, done <-chan struct{}, log *zap.Lo
 	}
 }
 
+// sleepUntilSignal waits for at most limit. It takes SIGTERM and SIGINT away from stopOnSignal, which would report
+// an unclean shutdown, so call it only after the node has stopped.
+func sleepUntilSignal(limit time.Duration) {
+	stop := make(chan os.Signal, 1)
+	signal.Ignore(syscall.SIGTERM, os.Interrupt) // unlike Reset, it leaves no moment in which a signal kills the process
+	signal.Notify(stop, syscall.SIGTERM, os.Interrupt)
+	defer signal.Stop(stop)
+	select {
+	case <-stop:
+	case <-time.After(limit):
+	}
+}
+
 // reloadOnHangup reads the certificates again and rotates the audit log after each signal, until ctx ends.
 func reloadOnHangup(ctx context.Context, hangup <-chan os.Signal, reloads ...func()) {
 	for {
