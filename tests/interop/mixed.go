@@ -88,6 +88,7 @@ func (k *cluster) checkOutputs() any {
 			// Apache Kafka logs the following errors while controllers stop and start.
 			expected := strings.Contains(lines[i+1], "NotControllerException") ||
 				strings.Contains(lines[i+1], "FeaturesPublisher.features()") || // a request during the start
+				strings.Contains(lines[i+1], "ControllerServer.raftManager()") || // a request during the shutdown
 				strings.Contains(lines[i+1], closedWhileReading) ||
 				strings.Contains(line, "queue overloaded") ||
 				timedOut.MatchString(line) ||
