@@ -285,7 +285,7 @@ func makeActiveController(p *rig.Production, id int) {
 		}
 		p.Stop(leader)
 		p.Start()
-		p.AwaitHealthy()
+		p.AwaitOutput("Nothing is wrong|The cluster works, but read the notes", cli.DoctorCommand) // a note may name the mistake
 	}
 	p.T.Fatalf("controller %d is never elected", id)
 }
