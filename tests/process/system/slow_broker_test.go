@@ -12,7 +12,7 @@ import (
 // Requests wait in the sockets of a paused leader, so only its own timers show the pauses.
 func TestPausingLeaderIsNamedAndAvoided(t *testing.T) {
 	slow.Test(t, "it waits for the detection in real time")
-	w := rig.NewWard(t, nil, nil, nil, nil)
+	w := rig.NewWard(t, map[string]string{"gregor.slow.broker.action": "leave-isr"}, nil, nil, nil)
 	pause(t, w.Brokers[1]) // skips the test on a system that cannot pause
 	resume(t, w.Brokers[1])
 	w.Create("t", 1, "2", 1, 2, 3)
