@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"path"
 	"slices"
@@ -252,15 +253,14 @@ func (p *pruning) checkObjects(ctx context.Context, r *Run) error {
 	return nil
 }
 
-// listRoots returns the runs that exist now, and the number of the oldest run that a lease uses. The leases are listed
-// first, so a backup that finishes in between is seen at least once.
+// listRoots returns the runs whose objects must stay, and the number of the oldest run that a lease uses. It lists the
+// leases before the runs, so a backup that finishes in between is seen at least once.
+//
+// These lists only add to p.listed. If a backup has finished or a run has vanished since, that may have happened after
+// the list of the leases, so a command with an unseen lease may have read that progress or that run.
 func (p *pruning) listRoots(ctx context.Context) (runs []string, used int, _ error) {
-	var found []objects.Object
-	for _, o := range p.listed {
-		if !p.execute || o.Key == oldProgressKey {
-			found = append(found, o)
-		}
-	}
+	found := slices.Collect(maps.Values(p.listed))
+	finished := setOf(runsIn(found))
 	for _, prefix := range []string{progressKey, restoringKey, runsKey} {
 		if !p.execute {
 			break
@@ -275,9 +275,8 @@ func (p *pruning) listRoots(ctx context.Context) (runs []string, used int, _ err
 	found = slices.DeleteFunc(found, func(o objects.Object) bool {
 		return strings.HasPrefix(o.Key, restoringKey) && p.protected[o.Key] != nil
 	})
-	runs = runsIn(found)
-	finished, leases := setOf(runs), leasesIn(found)
-	used = oldestUsed(slices.DeleteFunc(leases, func(l *lease) bool { return finished[l.holder] }))
+	runs = slices.Compact(runsIn(found))
+	used = oldestUsed(slices.DeleteFunc(leasesIn(found), func(l *lease) bool { return finished[l.holder] }))
 	if _, exists := p.listed[oldProgressKey]; exists && len(runs) > 0 && p.oldProgress > RunNumber(runs[0]) {
 		used = min(used, p.oldProgress-1)
 	}

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/cryptotest"
 	"testing/synctest"
 	"time"
 
@@ -27,14 +28,18 @@ func renewing(ctx context.Context, s *Store) error   { return backUp(ctx, s, att
 
 func pruningAll(ctx context.Context, s *Store) error {
 	_, err := pruneAll(ctx, s)
-	if err != nil && strings.Contains(err.Error(), "another 'gregor backup prune' is running") {
-		return nil
-	}
-	return err
+	return unlessAnotherPruneRuns(err)
 }
 
 func pruningNoRun(ctx context.Context, s *Store) error {
 	_, err := s.Prune(ctx, time.Time{}, time.Now(), true)
+	return unlessAnotherPruneRuns(err)
+}
+
+func unlessAnotherPruneRuns(err error) error {
+	if err != nil && strings.Contains(err.Error(), "another 'gregor backup prune' is running") {
+		return nil
+	}
 	return err
 }
 
@@ -149,10 +154,11 @@ func TestPruneBesideManyCommands(t *testing.T) {
 					t.Log("seed", seed)
 				}
 			}()
+			cryptotest.SetGlobalRandom(t, seed) // the random names order the runs of one number
 			rnd := rand.New(rand.NewPCG(seed, 0))
 			m, s := newHistory(t, time.Duration(rnd.IntN(2))*2*leaseTime)
 			var running []*process
-			for _, c := range []command{continuing, renewing, renewing, restoringOldest, pruningAll, pruningAll, pruningAll} {
+			for _, c := range []command{continuing, renewing, renewing, restoringOldest, pruningAll, pruningAll, pruningAll, pruningNoRun} {
 				running = append(running, start(t, m, c))
 			}
 			for len(running) > 0 {
@@ -188,6 +194,46 @@ func TestBackupThatAnotherOneOvertakes(t *testing.T) {
 			must(t, slow.finish())
 			checkRuns(t, s)
 		}
+	})
+}
+
+// The second backup continues a pack that the first one drops, and may begin after Prune has listed the leases.
+func TestPruneBesideOverlappingBackups(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		eachPair(func(i, j int) (bool, bool) {
+			m, s := newHistory(t, 2*leaseTime)
+			first, pruning := start(t, m, renewing), start(t, m, pruningAll)
+			firstWaits, pruningWaits := first.step(i), pruning.step(j)
+			second, err := beginCopy(t.Context(), s)
+			must(t, err)
+			must(t, first.finish())
+			must(t, pruning.finish())
+			must(t, second.Finish(t.Context()))
+			checkRuns(t, s)
+			return firstWaits, pruningWaits
+		})
+	})
+}
+
+// One Prune removes a run and then sees its lease. The other one may have listed the leases before both.
+func TestRestoreBesidePrunesWithDifferentLimits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		eachPair(func(i, j int) (bool, bool) {
+			m, s := newHistory(t, 2*leaseTime)
+			oldest, err := s.Run(t.Context(), checkRuns(t, s)[1])
+			must(t, err)
+			keeping, removing := start(t, m, pruningNoRun), start(t, m, pruningAll)
+			keepingWaits, removingWaits := keeping.step(i), removing.step(j)
+			end, err := s.Hold(t.Context(), oldest.Name)
+			defer end(true)
+			must(t, unlessPruned(err))
+			must(t, removing.finish())
+			must(t, keeping.finish())
+			if err == nil {
+				must(t, checkRun(t.Context(), s, oldest))
+			}
+			return keepingWaits, removingWaits
+		})
 	})
 }
 
