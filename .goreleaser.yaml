@@ -29,7 +29,8 @@ archives:
 
 nfpms:
   - formats: [deb, rpm]
-    file_name_template: "{{ .ConventionalFileName }}"
+    # GitHub would replace the ~ of a prerelease in the name of an asset, which checksums.txt would then not find.
+    file_name_template: '{{ replace .ConventionalFileName "~" "." }}'
     description: Kafka broker and KRaft controller in one binary
     maintainer: The gregor project
     license: Apache-2.0
