@@ -116,7 +116,10 @@ func Describe(ctx context.Context, cl *kgo.Client, names ...string) ([]Topic, er
 func convert(name string, d *kmsg.MetadataResponseTopic, moving map[moves.Key]moves.Reassignment) Topic {
 	t := Topic{Topic: name, ID: ids.UUID(d.TopicID).String(), Internal: d.IsInternal, Partitions: []Partition{}}
 	for i, p := range d.Partitions {
-		move := moving[moves.Key{Topic: name, Partition: p.Partition}]
+		move, isMoving := moving[moves.Key{Topic: name, Partition: p.Partition}]
+		if isMoving { // the broker's metadata may be older than the reassignment
+			p.Replicas = move.Replicas
+		}
 		t.Partitions = append(t.Partitions, Partition{Partition: p.Partition, Leader: p.Leader, Epoch: p.LeaderEpoch, Replicas: p.Replicas, InSync: p.ISR,
 			Adding: move.Adding, Removing: move.Removing, Start: -1, End: -1})
 		if len(p.ISR) < len(moves.Without(p.Replicas, move.Adding)) { // KIP-352
