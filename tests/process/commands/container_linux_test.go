@@ -1,8 +1,8 @@
 package commands
 
 import (
+	"fmt"
 	"os/exec"
-	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -24,17 +24,19 @@ func TestSecondSignalAfterTheShutdownOfAContainer(t *testing.T) {
 	}
 	successor := rig.Launch(t, "server", rig.Formatted(t))
 	successor.AwaitOutput("Kafka Server started")
-	address := regexp.MustCompile(`"name": "CONTROLLER", "bound": "([^"]+)"`).FindStringSubmatch(successor.Stdout.String())[1]
-	file := rig.Formatted(t, "process.roles=broker", "node.id=2", "listeners=PLAINTEXT://127.0.0.1:0",
-		"controller.quorum.bootstrap.servers="+address)
-	p := rig.LaunchCommand(t, asProcess1("server", file))
-	p.AwaitOutput("Kafka Server started")
+	address := rig.BoundControllers.FindStringSubmatch(successor.Stdout.String())[1]
+	for i, second := range []syscall.Signal{syscall.SIGINT, syscall.SIGHUP} {
+		file := rig.Formatted(t, "process.roles=broker", fmt.Sprint("node.id=", 2+i), "listeners=PLAINTEXT://127.0.0.1:0",
+			"controller.quorum.bootstrap.servers="+address)
+		p := rig.LaunchCommand(t, asProcess1("server", file))
+		p.AwaitOutput("Kafka Server started")
 
-	p.Send(syscall.SIGTERM)
-	p.AwaitOutput("Waiting until clients have found the other brokers")
-	time.Sleep(500 * time.Millisecond) // an earlier signal would count as a copy of the first one
-	p.Send(syscall.SIGINT)
-	if all := p.AwaitExit(0); strings.Contains(all, "without a clean shutdown") {
-		t.Error(all)
+		p.Send(syscall.SIGTERM)
+		p.AwaitOutput("Waiting until clients have found the other brokers")
+		time.Sleep(500 * time.Millisecond) // an earlier signal would count as a copy of the first one
+		p.Send(second)
+		if all := p.AwaitExit(0); strings.Contains(all, "without a clean shutdown") {
+			t.Errorf("%v: %s", second, all)
+		}
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -43,7 +42,7 @@ func TestSecondSignal(t *testing.T) {
 	t.Parallel()
 	controller := rig.Launch(t, "server", rig.Formatted(t, "process.roles=controller", "listeners=CONTROLLER://127.0.0.1:0"))
 	controller.AwaitOutput("This node is the active controller")
-	address := regexp.MustCompile(`"name": "CONTROLLER", "bound": "([^"]+)"`).FindStringSubmatch(controller.Stdout.String())[1]
+	address := rig.BoundControllers.FindStringSubmatch(controller.Stdout.String())[1]
 	p := rig.Launch(t, "server", rig.Formatted(t, "process.roles=broker", "node.id=2", "listeners=PLAINTEXT://127.0.0.1:0", "controller.quorum.bootstrap.servers="+address))
 	p.AwaitOutput("Kafka Server started")
 	controller.Kill()

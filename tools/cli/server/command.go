@@ -164,7 +164,7 @@ func serve(ctx context.Context, o node.Options, start startFunc, web *nodeConsol
 		failed = fmt.Errorf("shutdown: %w", err)
 	}
 	if failed == nil {
-		holdAddress(log.Logger, n.Image().Cluster, cfg.ID)
+		holdAddress(log.Logger, n.Image().Cluster, cfg.ID, stopSignals(hangup))
 		log.Info("Stopped")
 	}
 	return failed

@@ -15,11 +15,11 @@ const addressHold = 5 * time.Second
 
 // holdAddress delays the exit of a container's first process, because the container's address disappears with it.
 // Meanwhile a client with outdated metadata is refused, and finds the new leader at once. Afterwards that client would
-// wait for its connection timeout.
-func holdAddress(log *zap.Logger, cluster *image.Cluster, self ids.NodeID) {
+// wait for its connection timeout. A signal of stop ends the delay.
+func holdAddress(log *zap.Logger, cluster *image.Cluster, self ids.NodeID, stop []os.Signal) {
 	if os.Getpid() == 1 && hasSuccessor(cluster, self) {
 		log.Info("Waiting until clients have found the other brokers", zap.Duration("time", addressHold))
-		sleepUntilSignal(addressHold)
+		sleepUntilSignal(addressHold, stop)
 	}
 }
 

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"go.uber.org/zap"
+
+	"github.com/gregorbroker/gregor/internal/sleep"
 )
 
 // repeatedSignalWindow is the time in which a second signal is ignored. It is shorter than the time that a
@@ -29,11 +31,9 @@ const repeatedSignalWindow = 250 * time.Millisecond
 func stopOnSignal(parent context.Context, log *zap.Logger, hangup chan<- os.Signal) (ctx context.Context, forget func()) {
 	ctx, cancel := context.WithCancel(parent)
 	stop, quit, done := make(chan os.Signal, 2), make(chan os.Signal, 1), make(chan struct{})
-	signal.Notify(stop, syscall.SIGTERM, os.Interrupt)
+	signal.Notify(stop, stopSignals(hangup)...)
 	if hangup != nil {
 		signal.Notify(hangup, syscall.SIGHUP) // never undone, because SIGHUP would then end a node that is closing its logs
-	} else if !signal.Ignored(syscall.SIGHUP) {
-		signal.Notify(stop, syscall.SIGHUP)
 	}
 	signal.Notify(quit, syscall.SIGQUIT)
 	signal.Ignore(syscall.SIGPIPE)
@@ -50,6 +50,14 @@ func stopOnSignal(parent context.Context, log *zap.Logger, hangup chan<- os.Sign
 		close(done)
 		cancel()
 	}
+}
+
+// stopSignals returns the signals that stop a node. SIGHUP is one of them unless hangup receives it, or nohup ignores it.
+func stopSignals(hangup chan<- os.Signal) []os.Signal {
+	if hangup != nil || signal.Ignored(syscall.SIGHUP) {
+		return []os.Signal{syscall.SIGTERM, os.Interrupt}
+	}
+	return []os.Signal{syscall.SIGTERM, os.Interrupt, syscall.SIGHUP}
 }
 
 // watchSignals calls shutDown at the first signal from stop. It returns the signal that must end the process at once,
@@ -74,17 +82,13 @@ func watchSignals(stop, quit <-chan os.Signal, done <-chan struct{}, log *zap.Lo
 	}
 }
 
-// sleepUntilSignal waits for at most limit. It takes SIGTERM and SIGINT away from stopOnSignal, which would report
-// an unclean shutdown, so call it only after the node has stopped.
-func sleepUntilSignal(limit time.Duration) {
-	stop := make(chan os.Signal, 1)
-	signal.Ignore(syscall.SIGTERM, os.Interrupt) // unlike Reset, it leaves no moment in which a signal kills the process
-	signal.Notify(stop, syscall.SIGTERM, os.Interrupt)
-	defer signal.Stop(stop)
-	select {
-	case <-stop:
-	case <-time.After(limit):
-	}
+// sleepUntilSignal waits for one of the signals, but at most for limit. It takes the signals away from stopOnSignal,
+// which would report an unclean shutdown, so call it only after the node has stopped.
+func sleepUntilSignal(limit time.Duration, signals []os.Signal) {
+	signal.Ignore(signals...) // unlike Reset, it leaves no moment in which a signal kills the process
+	ctx, stop := signal.NotifyContext(context.Background(), signals...)
+	defer stop()
+	sleep.For(ctx, limit)
 }
 
 // reloadOnHangup reads the certificates again and rotates the audit log after each signal, until ctx ends.
