@@ -214,19 +214,20 @@ func (m fileMistake) check(t *testing.T) {
 	if len(report.Findings) > 0 || !report.IsComplete() || (note < 0 && !isHarmless) {
 		t.Fatalf("nothing names %s; started: %v\n%s%v\n%v\n%s", cause, hasStarted(), report, report.Notes, report.Skipped, strings.Join(complaintsOf(p, id), "\n"))
 	}
-	probeNode(p, id)
 	if note >= 0 {
+		probeNode(p, id, "Nothing is wrong|The cluster works, but read the notes")
 		t.Log("noted:", report.Notes[note])
 	} else {
+		probeNode(p, id, "Nothing is wrong")
 		t.Log("harmless:", wrong.because)
 	}
 }
 
 // probeNode checks the cluster's promises while a node is the active controller, or leads a partition, or both.
-func probeNode(p *rig.Production, id int) {
+func probeNode(p *rig.Production, id int, verdict string) {
 	t, roles := p.T, p.Node(id).Roles
 	if strings.Contains(roles, "controller") {
-		makeActiveController(p, id)
+		makeActiveController(p, id, verdict)
 		probeAnonymous(p, p.Node(id).Address(setup.ControllerPort))
 	}
 	p.AwaitOutput("", cli.TopicCommand, "create", "probe", "--partitions", "3", "--if-not-exists") // each broker leads one
@@ -274,8 +275,8 @@ func probeAnonymous(p *rig.Production, address string) {
 	}
 }
 
-// makeActiveController restarts the active controllers until the node is elected.
-func makeActiveController(p *rig.Production, id int) {
+// makeActiveController restarts the active controllers until the node is elected. After each restart it waits for doctor's verdict.
+func makeActiveController(p *rig.Production, id int, verdict string) {
 	for range 30 {
 		var leader int
 		_, err := fmt.Sscan(regexp.MustCompile(`\d+ +leader`).FindString(p.AwaitOutput(`\d+ +leader`, cli.QuorumCommand)), &leader)
@@ -285,7 +286,7 @@ func makeActiveController(p *rig.Production, id int) {
 		}
 		p.Stop(leader)
 		p.Start()
-		p.AwaitOutput("Nothing is wrong|The cluster works, but read the notes", cli.DoctorCommand) // a note may name the mistake
+		p.AwaitOutput(verdict, cli.DoctorCommand)
 	}
 	p.T.Fatalf("controller %d is never elected", id)
 }

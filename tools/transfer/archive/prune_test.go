@@ -31,9 +31,13 @@ func pruningAll(ctx context.Context, s *Store) error {
 	return unlessAnotherPruneRuns(err)
 }
 
-func pruningNoRun(ctx context.Context, s *Store) error {
+func pruneNoRun(ctx context.Context, s *Store) error {
 	_, err := s.Prune(ctx, time.Time{}, time.Now(), true)
-	return unlessAnotherPruneRuns(err)
+	return err
+}
+
+func pruningNoRun(ctx context.Context, s *Store) error {
+	return unlessAnotherPruneRuns(pruneNoRun(ctx, s))
 }
 
 func unlessAnotherPruneRuns(err error) error {
@@ -186,11 +190,11 @@ func TestBackupThatAnotherOneOvertakes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for i, waits := 0, true; waits; i++ {
 			m, s := newHistory(t, 2*leaseTime)
-			must(t, pruningNoRun(t.Context(), s))
+			must(t, pruneNoRun(t.Context(), s))
 			slow := start(t, m, continuing)
 			waits = slow.step(i)
 			must(t, renewing(t.Context(), s))
-			must(t, pruningNoRun(t.Context(), s))
+			must(t, pruneNoRun(t.Context(), s))
 			must(t, slow.finish())
 			checkRuns(t, s)
 		}
