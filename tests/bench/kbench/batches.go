@@ -45,8 +45,10 @@ func batches(ctx context.Context, o options) error {
 	}
 	reading, stop := context.WithCancel(ctx)
 	defer stop()
+	// A group that joins a cold server after the warm-up would miss measured batches if it began at the end.
+	from := kgo.NewOffset().AfterMilli(time.Now().UnixMilli())
 	for i := range o.n * membersPerGroup {
-		cl, err := o.client(append(access, kgo.ConsumerGroup(fmt.Sprint(o.group, "-", i%o.n)), kgo.ConsumeTopics(o.topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()))...)
+		cl, err := o.client(append(access, kgo.ConsumerGroup(fmt.Sprint(o.group, "-", i%o.n)), kgo.ConsumeTopics(o.topic), kgo.ConsumeResetOffset(from))...)
 		if err != nil {
 			return err
 		}
