@@ -202,7 +202,7 @@ var headlineFigures = []struct {
 	{figureRef{"mirror-copy-40ms", "MBps"}, "Mirror throughput, 40 ms link"},
 }
 
-const headlineNotes = `- The secured cluster has three nodes with TLS, SCRAM, ACLs and 1,000 partitions. Kafka's nodes use about half of the machine there, which raises their latency.
+const headlineNotes = `- The secured cluster has three nodes with TLS, SCRAM, ACLs and 1,000 partitions. Kafka's nodes use over half of the machine there, which raises their latency.
 - The write pause applies to a killed **process**, whose closed ports the other nodes notice at once. When a whole **machine** dies, the election takes
   [up to 3 s](docs/guide/clusters.md#faster-failover) with the settings of gregor init or the Helm chart, and 9 to 12 s otherwise.
   Applications [pause for 5 to 9 s](tests/bench/README.md#a-dead-machine) with the client files of gregor init.
