@@ -113,7 +113,7 @@ func requestsOfOneNode() []measurement {
 		{name: "fan-out", subject: latency, run: onNode(fanOut), floor: fanOutFloor, rows: []row{
 			shows("delivery_us", "2,000 consumers at the end of a partition: CPU of a delivery", "µs", atMost(1.5).times(floor)),
 			shows("ack_p50_ms", "… the producer's acknowledgement, p50", "ms"),
-			shows("ack_p99_ms", "… p99", "ms"),
+			shows("ack_p99_ms", "… the producer's acknowledgement, p99", "ms"),
 		}},
 		{name: "members-20", subject: groups, run: onNode(members("members", 20, 10, "1s")), kafka: oneRound, byName: true, rows: []row{
 			shows("join_all_s", "20 members, 10 partitions: all have joined", "s"),
