@@ -2,6 +2,7 @@ package system
 
 import (
 	"bytes"
+	"context"
 	"io"
 	"net/http"
 	"testing"
@@ -28,14 +29,13 @@ func TestSlowWritesHandOffTheNetwork(t *testing.T) {
 	}
 	rig.Must(t, produce(1))
 	for range 10 {
+		writing, written := context.WithCancel(t.Context())
 		produced := make(chan error, 1)
-		go func() { produced <- produce(largeBytes) }()
-		for len(produced) == 0 {
-			rig.Must(t, srv.Pause())
-			time.Sleep(pause)
-			rig.Must(t, srv.Resume())
-			time.Sleep(time.Millisecond)
-		}
+		go func() {
+			produced <- produce(largeBytes)
+			written()
+		}()
+		rig.Must(t, srv.Throttle(writing, pause, time.Millisecond))
 		rig.Must(t, <-produced)
 
 		trace, err := http.Get(rig.HTTPAddress(t, srv) + "/debug/pprof/trace?seconds=4") // returns with the first events, after a second
