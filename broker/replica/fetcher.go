@@ -92,6 +92,7 @@ type truncations struct {
 	removedEpoch ids.LeaderEpoch // the last epoch of which a truncation has removed all records; 0 if none
 	truncatedTo  ids.Offset      // the log end after the latest truncation; NoOffset if there was none
 	stalls       int             // truncations in a row that have not ended before the previous one
+	syncing      atomic.Bool     // a sync of the latest truncation is queued or running
 }
 
 func newFetchedPartition(p *Partition, epoch ids.LeaderEpoch) *fetchedPartition {
@@ -179,8 +180,9 @@ func (f *fetcher) nextRequest(now int64) (req *kmsg.FetchRequest, wait time.Dura
 		}
 		clear(f.inSession)
 	}
+	delayed := len(f.delayed)
 	named := f.flushLogs(f.namedPartitions())
-	if f.cold.busy() {
+	if f.cold.busy() || len(f.delayed) > delayed {
 		nextRetry = coldPoll
 	}
 	if len(named) == 0 && len(f.inSession) == 0 {
@@ -227,6 +229,7 @@ func (f *fetcher) retryDelayed(now int64) (wait time.Duration) {
 // partition, it opens the log to determine the fetch offset.
 func (f *fetcher) namedPartitions() []*fetchedPartition {
 	named := f.openLogs(slices.SortedFunc(maps.Values(f.named), compareTurns))
+	named = slices.DeleteFunc(named, f.awaitsTruncation)
 	f.pruneForgotten()
 	if clear(f.named); len(named)+len(f.cold.waiting) > 1024 { // a map does not shrink, and each request iterates over this one
 		f.named = map[partitionKey]*fetchedPartition{}

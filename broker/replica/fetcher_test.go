@@ -113,6 +113,9 @@ func TestFetcherPausesIfTruncationsMakeNoProgress(t *testing.T) {
 					answer(fetched(7, batchAt(1)))
 				}
 				answer(diverges)
+				if err := p.log.Load().SyncTruncation(); err != nil {
+					t.Fatal(err)
+				}
 				_, wait := f.nextRequest(now)
 				pauses = append(pauses, wait)
 			}

@@ -126,3 +126,26 @@ func (f *fetcher) flushTogether(list []followerFlush) bool {
 	m.opts.Tasks.Sleep(m.workers.stop, done, 0)
 	return left.Load() == 0
 }
+
+// awaitsTruncation reports whether the log's latest truncation is not durable yet. It then starts the sync, and delays
+// the partition. After an election hundreds of logs may be truncated at once. If their next appends did the syncs, they
+// would run one after the other, and all partitions of the fetcher would wait.
+func (f *fetcher) awaitsTruncation(fp *fetchedPartition) bool {
+	p := fp.p
+	log := p.log.Load()
+	if log == nil || !log.TruncationUnsynced() {
+		return false
+	}
+	if err := log.Err(); err != nil {
+		f.retryLater(fp, p.handleLogError(err))
+		return true
+	}
+	if !fp.syncing.Swap(true) {
+		f.m.disks.queueFlush(p, func() {
+			defer fp.syncing.Store(false)
+			_ = log.SyncTruncation() // the next call finds the log's error, or tries again
+		})
+	}
+	f.delay(fp, coldPoll.Milliseconds())
+	return true
+}

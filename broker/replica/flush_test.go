@@ -209,6 +209,71 @@ func TestFollowerFlushesPartitionsTogether(t *testing.T) {
 	}
 }
 
+// A follower syncs its truncations at the same time. It fetches its other partitions meanwhile, and a truncated one
+// only after the sync.
+func TestFollowerSyncsTruncationsInTheBackground(t *testing.T) {
+	const truncated = 8
+	for _, result := range []error{nil, syscall.EIO} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t)
+			g := w.gate("/data/")
+			w.open()
+			w.create("t", 1, truncated+1, 2, 1)
+			f := newFetcher(w.m, 2)
+			w.m.Each(func(p *Partition) bool {
+				f.add(p, 0)
+				return true
+			})
+			// exchange returns the number of partitions in the next request, and answers for all partitions.
+			exchange := func(answer func(*kmsg.FetchResponseTopicPartition)) (named int) {
+				req, _ := f.nextRequest(w.m.opts.Monotonic())
+				if req == nil {
+					return 0
+				}
+				resp := fetched(7, nil)
+				resp.Topics[0].Partitions = nil
+				for _, topic := range req.Topics {
+					for _, p := range topic.Partitions {
+						r := kmsg.NewFetchResponseTopicPartition()
+						r.Partition = p.Partition
+						answer(&r)
+						resp.Topics[0].Partitions = append(resp.Topics[0].Partitions, r)
+					}
+				}
+				if err := f.handle(resp); err != nil {
+					t.Fatal(err)
+				}
+				synctest.Wait()
+				return len(resp.Topics[0].Partitions)
+			}
+			exchange(func(r *kmsg.FetchResponseTopicPartition) { r.RecordBatches = append(batchAt(0), batchAt(1)...) })
+			g.held.Store(true)
+			exchange(func(r *kmsg.FetchResponseTopicPartition) {
+				if r.Partition < truncated {
+					r.DivergingEpoch.Epoch, r.DivergingEpoch.EndOffset = 0, 1
+				} else {
+					r.RecordBatches = batchAt(2)
+				}
+			})
+			empty := func(*kmsg.FetchResponseTopicPartition) {}
+			if named := exchange(empty); named != 1 || g.waiting.Load() != truncated {
+				t.Fatalf("the request names %d partitions, and %d syncs are under way", named, g.waiting.Load())
+			}
+			w.late.Add(coldPoll.Milliseconds())
+			if named := exchange(empty); named != 0 || g.waiting.Load() != truncated {
+				t.Fatalf("later a request names %d partitions, and %d syncs are under way", named, g.waiting.Load())
+			}
+			for range truncated {
+				g.end(result)
+			}
+			w.late.Add(coldPoll.Milliseconds())
+			if named := exchange(empty); result == nil && named != truncated || result != nil && named != 0 {
+				t.Errorf("syncs return %v, and %d partitions are fetched", result, named)
+			}
+		})
+	}
+}
+
 // A follower that is elected before its flush commits the records only after a flush.
 func TestNewLeaderFlushesWhatItHasCopied(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

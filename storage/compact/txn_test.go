@@ -198,7 +198,7 @@ func (w *txnWalk) step() {
 	case n < 90:
 		to := max(w.decided, w.end()-ids.Offset(w.r.IntN(15)))
 		w.must(w.l.TruncateTo(to))
-		w.must(w.l.Flush()) // before the flush, a power cut can bring removed records back
+		w.must(w.l.SyncTruncation()) // before the sync, a power cut can bring removed records back
 		w.truncateModel(w.l.EndOffset())
 	case n < 93:
 		w.clean()

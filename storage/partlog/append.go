@@ -294,6 +294,9 @@ func (l *Log) segmentFor(size int, hs []segment.Header, info *AppendInfo, cfg *C
 	if err := l.usable(); err != nil {
 		return nil, err
 	}
+	if err := l.syncTruncationToWrite(); err != nil {
+		return nil, err
+	}
 	s, err := l.activeForAppend(cfg)
 	if err != nil {
 		return nil, err

@@ -94,7 +94,6 @@ func runScript(t *testing.T, name string, seed uint64, cfg Config, s script, how
 		case 1:
 			off := max(0, w.m.end-ids.Offset(op.back))
 			w.must(w.l.TruncateTo(off))
-			w.truncated = true
 			w.m.truncate(off)
 			w.m.epoch++
 		case 2:
@@ -125,7 +124,7 @@ func (w *walk) restartScripted(how restarting) {
 	case cleanly, killed:
 		w.restart(how == cleanly)
 	case powerCut:
-		w.flushTruncation()
+		w.must(w.l.SyncTruncation())
 		if w.r.IntN(3) == 0 {
 			w.must(w.l.Flush())
 			w.checkpoint()

@@ -65,7 +65,7 @@ func (l *Log) syncBatches() error {
 	case err != nil:
 		return l.fail("flush", err)
 	case l.truncations == job.generation:
-		l.synced = job.end
+		l.synced, l.truncationUnsynced = job.end, false
 	}
 	return nil
 }

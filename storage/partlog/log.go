@@ -35,7 +35,7 @@
 //
 // Invariants:
 //   - Flushed records survive a power cut. The recovered log is a prefix of the appended one, and ends with a
-//     complete batch.
+//     complete batch. Truncated records can return only if nothing was appended after the truncation.
 //   - A follower that has caught up has its leader's batches, leader epochs, producer state and aborted
 //     transactions.
 //   - After a failed sync of any of its files, this process does not write, sync or read the log again.
@@ -174,6 +174,9 @@ type unsaved struct {
 	epochsDirty bool  // leader-epoch-checkpoint is out of date
 	txnsDirty   bool  // a transaction index is not durable
 	indexesCut  bool  // a power cut may bring back the index entries of truncated batches
+	// truncationUnsynced: a power cut may bring back truncated batches of the active segment. Nothing is appended, and
+	// no segment is created, while it is set.
+	truncationUnsynced bool
 	// epochsRebuilt: the epoch history was rebuilt from the batches. From now on, a batch that contradicts
 	// the history is considered damaged.
 	epochsRebuilt bool

@@ -79,7 +79,6 @@ type walk struct {
 	// `point` and `startPoint` are the recovery point and the log start offset in the checkpoint files.
 	point, startPoint ids.Offset
 	full              bool // the disk is full
-	truncated         bool // since the last flush
 }
 
 func newWalk(t *testing.T, seed uint64) *walk {
@@ -236,7 +235,6 @@ func (w *walk) truncate() {
 		off = max(w.m.start, w.m.end-ids.Offset(w.r.IntN(10)))
 	}
 	w.must(w.l.TruncateTo(off))
-	w.truncated = true
 	w.m.truncate(off)
 	if w.l.EndOffset() != w.m.end && off > w.m.start {
 		w.failf("end %d after truncation to %d, want %d", w.l.EndOffset(), off, w.m.end)
@@ -436,7 +434,7 @@ const _ = uint(crashWalks*cutsInWalk - 5000)
 
 func (w *walk) cutPower() {
 	w.t.Helper()
-	w.flushTruncation()
+	w.must(w.l.SyncTruncation())
 	flushed, start := w.l.RecoveryPoint(), w.m.start
 	if p := w.point; p > flushed {
 		w.failf("checkpointed recovery point %d above the true one %d", p, flushed)
@@ -444,15 +442,6 @@ func (w *walk) cutPower() {
 	w.fs = w.fs.CrashClone([]float64{0, 0.2, 0.5, 0.8, 1}[w.r.IntN(5)], w.r)
 	w.open(false)
 	w.checkPrefix(flushed, start)
-}
-
-// flushTruncation flushes if the log was truncated since the last flush. Without this flush, a power
-// cut may bring removed records back, see TestTruncationWithoutSync.
-func (w *walk) flushTruncation() {
-	if w.truncated {
-		w.must(w.l.Flush())
-		w.truncated = false
-	}
 }
 
 func (w *walk) checkPrefix(flushed, start ids.Offset) {

@@ -42,6 +42,9 @@ func (l *Log) rollTo(base ids.Offset, cfg *Config, now int64) (*segment.Segment,
 	if err := l.dir.create(l.topicID); err != nil {
 		return nil, l.failUnlessTemporary("roll", err)
 	}
+	if err := l.syncTruncationToWrite(); err != nil {
+		return nil, err
+	}
 	old := l.segs.active()
 	if old != nil {
 		if err := l.sealActive(old, base); err != nil {
@@ -96,7 +99,7 @@ func (l *Log) sealActive(old *segment.Segment, base ids.Offset) error {
 // The directory entry must be durable. Otherwise a crash might remove the sealed segment and keep the next segment.
 // A compacted log has gaps between segments, so a recovery could not notice that the end of a segment is lost. So its
 // batches must be durable too. Tick keeps the unsynced part small (flushAhead).
-// No flush syncs a segment that ends at the recovery point, although a truncation may have removed its end without a sync.
+// No flush syncs a segment that ends at the recovery point, although a truncation may have cut its indexes without a sync.
 func (l *Log) saveBeforeRoll(s *segment.Segment) error {
 	if err := s.Save(false, true); err != nil {
 		return err

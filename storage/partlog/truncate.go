@@ -19,12 +19,49 @@ import (
 // is before the first segment, the log is emptied and continues at the offset. If damage hides which
 // batches must be removed, nothing is removed and the error is ErrCorrupt.
 //
-// If flushed records are removed, the truncation is durable when TruncateTo returns. Otherwise
-// TruncateTo does not sync: the next flush makes the truncation durable, and a power cut before that
-// flush may bring removed records back. A sync would first write everything that was appended since
-// the last flush. This can take seconds, and producers wait for a follower that truncates.
+// The truncation is durable before the log grows again, so a power cut never puts removed records in the place of
+// later ones. If only unflushed records of the active segment are removed, the sync is left to SyncTruncation or the
+// next append. That sync writes everything since the last flush, which can take seconds.
 func (l *Log) TruncateTo(off ids.Offset) error {
 	return l.truncateTo(off, nil)
+}
+
+// TruncationUnsynced reports whether the next append would first have to sync a truncation.
+func (l *Log) TruncationUnsynced() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.truncationUnsynced
+}
+
+// SyncTruncation makes the latest truncation durable. Unlike the sync of an append, it blocks no writer. After
+// ErrFileUnavailable the caller may try again. After any other error the log is unusable.
+func (l *Log) SyncTruncation() error {
+	if !l.TruncationUnsynced() {
+		return nil
+	}
+	return l.syncBatches()
+}
+
+// syncTruncationToWrite makes the latest truncation of the active segment durable. Callers hold wmu and mu. It
+// releases mu during the sync.
+func (l *Log) syncTruncationToWrite() error {
+	s := l.segs.active()
+	if !l.truncationUnsynced || s == nil {
+		return nil
+	}
+	f, err := s.Log()
+	if err != nil {
+		return l.failUnlessTemporary("truncate", err)
+	}
+	defer f.Acquire().Release()
+	l.mu.Unlock()
+	err = f.Sync()
+	l.mu.Lock()
+	if err != nil {
+		return l.fail("truncate", err)
+	}
+	l.truncationUnsynced = false
+	return nil
 }
 
 // TruncateAside is TruncateTo for batches that may have no other copy. It keeps them in a new directory, and removes nothing
@@ -186,6 +223,7 @@ func (l *Log) truncate(off ids.Offset, durable bool, keep *strayDir) error {
 	}
 	l.producers.state, l.decided = nil, false // loaded again when needed
 	l.epochs.TruncateEnd(l.end)
+	l.truncationUnsynced = !durable
 	if !durable {
 		l.indexesCut = true
 		l.epochsDirty = true // so that the next flush has something to do
@@ -306,6 +344,7 @@ func (l *Log) restart(r RemotePart, keep *strayDir) error {
 	if err := errors.Join(l.saveEpochs(), l.dir.syncNames(l.dir.Path)); err != nil {
 		return l.fail("truncate", err)
 	}
+	l.truncationUnsynced = false
 	if _, err := l.rollTo(off, l.config.Load(), l.env.Clock()); errors.Is(err, ErrDiskFull) || errors.Is(err, ErrFileUnavailable) {
 		return nil // the next append creates the segment; after a restart before it, the log is empty
 	} else if err != nil {

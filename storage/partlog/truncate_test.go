@@ -1,10 +1,8 @@
 package partlog
 
 import (
-	"bytes"
 	"errors"
 	"math/rand/v2"
-	"slices"
 	"syscall"
 	"testing"
 
@@ -85,64 +83,63 @@ func TestTruncateBesideDamage(t *testing.T) {
 	}
 }
 
-// TestTruncationWithoutSync: a follower removes unflushed records and does not sync the removal. After
-// a power cut some of these records may exist again. But each batch in the log must have the offset at
-// which it was written, and no flushed record may be missing.
-func TestTruncationWithoutSync(t *testing.T) {
-	returned := 0
-	for seed := range uint64(200) {
-		r, cfg := rand.New(rand.NewPCG(seed, 3)), DefaultConfig()
-		mem := vfs.NewMem()
-		if err := errors.Join(mem.MkdirAll("/data"), mem.SyncDir("/")); err != nil {
-			t.Fatal(err)
+// TruncateTo itself does not sync the removal of unflushed records. But once the log has gone on, no power cut brings
+// one of them back, even if the kernel had written them all.
+func TestTruncationIsDurableBeforeTheLogGoesOn(t *testing.T) {
+	appendTo := func(l *Log, epoch ids.LeaderEpoch, end ids.Offset) error {
+		for l.EndOffset() < end {
+			b := makeBatch(1, testNow, 1000, int64(l.EndOffset()), batch.Options{})
+			if _, err := l.AppendAsLeader(b, epoch, Client, testNow, nil); err != nil {
+				return err
+			}
 		}
-		fsys := vfs.NewFaulty(mem)
-		l := mustOpen(t, testOptions(fsys, quietEnv(), &cfg))
-		written := map[ids.Offset][][]byte{}
-		appendTo := func(epoch ids.LeaderEpoch, end ids.Offset) {
-			for l.EndOffset() < end {
-				at := l.EndOffset()
-				b := makeBatch(1, testNow, 1+r.IntN(3000), int64(epoch)<<20+int64(at), batch.Options{})
-				if _, err := l.AppendAsLeader(b, epoch, Client, testNow, nil); err != nil {
+		return nil
+	}
+	for name, goOn := range map[string]func(*Log) error{
+		"sync":      (*Log).SyncTruncation,
+		"roll":      (*Log).Roll,
+		"as leader": func(l *Log) error { return appendTo(l, 2, 23) },
+		"as follower": func(l *Log) error {
+			v := batch.View(makeBatch(1, testNow, 1000, 20, batch.Options{}))
+			v.SetBaseOffset(20)
+			v.SetLeaderEpoch(2)
+			_, err := l.AppendAsFollower(v, 2)
+			return err
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			must := func(errs ...error) {
+				t.Helper()
+				if err := errors.Join(errs...); err != nil {
 					t.Fatal(err)
 				}
-				written[at] = append(written[at], b)
 			}
-		}
-		appendTo(1, 10)
-		if err := l.Flush(); err != nil {
-			t.Fatal(err)
-		}
-		appendTo(1, 30)
-		if err := vfs.SyncFile(mem, l.Dir()+"/"+segment.FileName(0, segment.LogSuffix)); err != nil { // as the kernel does after a while
-			t.Fatal(err)
-		}
-		fsys.Set(vfs.Fault{Op: vfs.OpSync, Err: syscall.EIO}, vfs.Fault{Op: vfs.OpSyncDir, Err: syscall.EIO})
-		if err := l.TruncateTo(20); err != nil {
-			t.Fatalf("the truncation syncs: %v", err)
-		}
-		appendTo(2, 20+ids.Offset(r.IntN(5)))
-		end := l.EndOffset()
-		o := testOptions(mem.CrashClone([]float64{0, 0.5, 1}[r.IntN(3)], r), quietEnv(), &cfg)
-		o.RecoveryPoint = 10
-		l = mustOpen(t, o)
-		if l.EndOffset() < 10 {
-			t.Fatalf("seed %d: the log ends at %d, 10 was flushed", seed, l.EndOffset())
-		}
-		if l.EndOffset() > end {
-			returned++
-		}
-		at := ids.Offset(0)
-		for data := readAll(t, l, 0, 1<<20); len(data) > 0; at++ {
-			v, rest, err := batch.Next(data)
-			if err != nil || !slices.ContainsFunc(written[at], func(b []byte) bool { return bytes.Equal(b, v) }) {
-				t.Fatalf("seed %d: offset %d has a batch that was never written there: %v", seed, at, err)
+			cfg, mem := DefaultConfig(), vfs.NewMem()
+			must(mem.MkdirAll("/data"), mem.SyncDir("/"))
+			fsys := vfs.NewFaulty(mem)
+			l := mustOpen(t, testOptions(fsys, quietEnv(), &cfg))
+			must(appendTo(l, 1, 10), l.Flush(), appendTo(l, 1, 30))
+			must(vfs.SyncFile(mem, l.Dir()+"/"+segment.FileName(0, segment.LogSuffix)))
+
+			fsys.Set(vfs.Fault{Op: vfs.OpSync, Err: syscall.EIO}, vfs.Fault{Op: vfs.OpSyncDir, Err: syscall.EIO})
+			must(l.TruncateTo(20))
+			fsys.Set()
+			if !l.TruncationUnsynced() {
+				t.Fatal("the truncation counts as durable without a sync")
 			}
-			data = rest
-		}
-	}
-	if returned == 0 {
-		t.Error("no removed record has returned: nothing was tried")
+			must(goOn(l))
+			if l.TruncationUnsynced() {
+				t.Error("the next append would sync the truncation again")
+			}
+			for seed := range uint64(30) {
+				o := testOptions(mem.CrashClone(float64(seed%3)/2, rand.New(rand.NewPCG(seed, 3))), quietEnv(), &cfg)
+				o.RecoveryPoint = 10
+				recovered := mustOpen(t, o)
+				if end := recovered.EndOffsetForEpoch(1).Offset; end != 20 {
+					t.Fatalf("seed %d: the truncated epoch ends at %d after a power cut, want 20", seed, end)
+				}
+			}
+		})
 	}
 }
 
