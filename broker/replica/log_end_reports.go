@@ -6,6 +6,7 @@ import (
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/epochs"
 )
 
 // IncompleteLogs returns the replicas that the controller regards as complete, but whose logs end before
@@ -57,13 +58,23 @@ func (p *Partition) logEnd(epoch ids.LeaderEpoch) (extensions.LogEnd, bool) {
 	}
 	incomplete := end.Offset < max(hw, p.integrity.lostEnd())
 	report := extensions.LogEnd{Topic: p.TopicID(), Partition: p.index, LeaderEpoch: epoch, End: end, Incomplete: incomplete}
-	history := log.EpochHistory()
-	for _, e := range history[max(len(history)-maxRecentEpochs, 0):] {
-		if e.Start >= hw && e.Start < end.Offset {
-			report.RecentEpochs = append(report.RecentEpochs, ids.OffsetAndEpoch{Offset: e.Start, Epoch: e.Epoch})
-		}
-	}
+	report.RecentEpochs = recentEpochs(log.EpochHistory(), hw, end.Offset)
 	return report, final
+}
+
+// recentEpochs returns extensions.LogEnd.RecentEpochs of a log with this stored high watermark and this end.
+func recentEpochs(history []epochs.Entry, highWatermark, end ids.Offset) (recent []ids.OffsetAndEpoch) {
+	for i := max(len(history)-maxRecentEpochs, 0); i < len(history); i++ {
+		e := history[i]
+		if e.Start < highWatermark || e.Start >= end {
+			continue
+		}
+		if recent == nil && i > 0 {
+			recent = append(recent, ids.OffsetAndEpoch{Offset: e.Start - 1, Epoch: history[i-1].Epoch})
+		}
+		recent = append(recent, ids.OffsetAndEpoch{Offset: e.Start, Epoch: e.Epoch})
+	}
+	return recent
 }
 
 // maxRecentEpochs bounds a heartbeat if the stored high watermarks are lost.

@@ -15,6 +15,8 @@ import (
 // partitionEvents collects the changes that cost records or redundancy. Each field becomes one log line.
 type partitionEvents struct {
 	unclean, leaderless, shrunk, disqualified affected
+	// recovered are the partitions whose unclean recovery has compared the logs of all replicas.
+	recovered affected
 	// unreplicated are the partitions whose only replica has failed. Their owner has accepted this, so it is no error.
 	unreplicated affected
 	// stopped are the partitions that lost a replica or their leader because a broker was stopped on purpose.
@@ -44,12 +46,13 @@ func (c *core) observe(d *decide.Decision, topics *image.TopicsDelta, now int64)
 	if topics == nil {
 		return
 	}
+	c.env(now).ObservePartitions(topics)
 	for _, t := range topics.Changed {
 		for _, p := range t.Partitions {
 			if p.Old == nil {
 				continue
 			}
-			c.observePartition(d, ids.TopicPartition{Topic: t.New.Name, Partition: p.Index}, p.Old, p.New)
+			c.observePartition(d, t.New, p)
 			first := p.New.Preferred()
 			if p.New.Leader != first && slices.Contains(p.New.ISR, first) && (!slices.Contains(p.Old.ISR, first) || d.Rebalances) {
 				c.balanceSoon(now)
@@ -58,7 +61,8 @@ func (c *core) observe(d *decide.Decision, topics *image.TopicsDelta, now int64)
 	}
 }
 
-func (c *core) observePartition(d *decide.Decision, tp ids.TopicPartition, was, is *image.Partition) {
+func (c *core) observePartition(d *decide.Decision, t *image.Topic, p image.PartitionChange) {
+	tp, was, is := ids.TopicPartition{Topic: t.Name, Partition: p.Index}, p.Old, p.New
 	_, byLeader := d.Reply.(*kmsg.AlterPartitionResponse) // the leader logs the changes that it asks for
 	left := firstOf(was.ISR, func(id ids.NodeID) bool { return is.Has(id) && !slices.Contains(is.ISR, id) })
 	lostLeader := was.HasLeader() && !is.HasLeader()
@@ -66,6 +70,8 @@ func (c *core) observePartition(d *decide.Decision, tp ids.TopicPartition, was, 
 		left = was.Leader
 	}
 	switch {
+	case isUncleanElection(was, is) && !was.HasLeader() && c.sessions.HasAllLogEnds(t.ID, p.Index, was):
+		c.events.recovered.add(tp, is.Leader)
 	case isUncleanElection(was, is):
 		c.events.unclean.add(tp, is.Leader)
 	case left == ids.NoNode || byLeader && !lostLeader:
@@ -115,7 +121,8 @@ func (c *core) logEvents() {
 	c.logAffected(zap.ErrorLevel, "Partitions have no leader, because their last in-sync replica has failed; start its broker or repair its log directory", e.leaderless)
 	c.logAffected(zap.WarnLevel, "Partitions have no leader, because their only replica has failed; start its broker or repair its log directory", e.unreplicated)
 	c.logAffected(zap.WarnLevel, "Replicas are no longer eligible as leaders, because they may have lost records", e.disqualified)
-	c.logAffected(zap.WarnLevel, "Unclean election: no replica was known to be complete, and acknowledged records that the new leaders lack are lost", e.unclean)
+	c.logAffected(zap.InfoLevel, "Partitions have leaders again: the logs of all replicas were compared, and the longest ones lead", e.recovered)
+	c.logAffected(zap.WarnLevel, "Unclean election: not all logs could be compared, so the new leaders may lack acknowledged records", e.unclean)
 }
 
 func (c *core) logAffected(level zapcore.Level, text string, a affected) {

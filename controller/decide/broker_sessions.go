@@ -27,6 +27,7 @@ type Sessions struct {
 	brokers   map[ids.NodeID]*session
 	// inherited is set if brokers had registered before this controller became active.
 	inherited bool
+	isrs      isrHistory
 
 	unfenced   []unfencedSession // sorted by id
 	unfencedOf *image.Cluster    // the registrations in `unfenced`; nil after a session was added, replaced or removed
@@ -110,7 +111,7 @@ type SessionUpdate struct {
 // start at the current time, which is the parameter `now` (ms).
 func NewSessions(img *image.Image, sessionMs, now int64) *Sessions {
 	l := &Sessions{sessionMs: sessionMs, brokers: map[ids.NodeID]*session{}, inherited: img.Cluster.Brokers() > 0}
-	l.Health = health.New(l.timeout)
+	l.isrs, l.Health = isrHistory{}, health.New(l.timeout)
 	img.Cluster.EachBroker(func(b *image.Broker) bool {
 		s := newSession()
 		s.epoch, s.registered = b.Epoch, ids.Offset(b.Epoch)
@@ -208,6 +209,7 @@ func (l *Sessions) Apply(t *SessionUpdate, previous, last ids.Offset) {
 		s.offset, s.offline = t.MetadataOffset, t.OfflineDirs
 		s.setLogEnds(t.LogEnds)
 		s.drains = t.Drains
+		l.isrs.noteIncomplete(t.Broker, t.LogEnds)
 	}
 	switch {
 	case t.Heartbeat && !t.Fenced:

@@ -288,6 +288,7 @@ func (e *Env) apply(t failer, d Decision) {
 	if e.PartitionIndex != nil {
 		e.PartitionIndex().Update(e.Image.Topics, delta.Topics())
 	}
+	e.ObservePartitions(delta.Topics())
 	e.Sessions.Apply(d.Session, first-1, e.NextOffset-1)
 }
 

@@ -213,7 +213,7 @@ func TestUncleanElectionOfLeaderless(t *testing.T) {
 	for _, lossy := range []bool{false, true} {
 		e, _ := threeBrokers(t, false)
 		e.change(t, records.PartitionChangeRecord{Leader: 2, LeaderRecoveryState: -1, ISR: []ids.NodeID{2}, EligibleLeaderReplicas: []ids.NodeID{}})
-		e.change(t, records.PartitionChangeRecord{Leader: ids.NoNode, LeaderRecoveryState: -1, ISR: []ids.NodeID{}, EligibleLeaderReplicas: []ids.NodeID{}, LastKnownELR: []ids.NodeID{}})
+		e.apply(t, Fence(e, 2))
 		if lossy { // unclean elections are enabled after the partition has lost its leader
 			value := "true"
 			e.apply(t, Decision{Records: []records.Versioned{{Record: &records.ConfigRecord{ResourceType: image.TopicResource, ResourceName: "t", Name: "unclean.leader.election.enable", Value: &value}}}})

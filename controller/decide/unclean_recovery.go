@@ -12,7 +12,7 @@ import (
 
 // Unclean recovery (KIP-966) elects a leader when every replica that had all committed records has
 // restarted after a crash, and so may have lost some. Brokers report their log ends in heartbeats, and
-// the longest log wins. The metadata holds all other state, so a new active controller continues:
+// the longest log wins (compare_logs.go). The metadata says for whom to wait, so a new active controller continues:
 //
 //	                                       with ELR                      without ELR
 //	the last leader may be complete        LastKnownELR has it           the ISR has it; Recovering is set
@@ -76,16 +76,25 @@ func (c *change) lastLeader() ids.NodeID {
 // returns NoNode and sets c.awaited.
 func (c *change) recoveryLeader() ids.NodeID {
 	if len(c.replicas) == 1 {
-		return c.firstAvailable(c.replicas)
+		return c.uncleanLeader()
 	}
-	last, leader := c.lastLeader(), c.longestLog(c.replicas)
-	missing := slices.DeleteFunc(slices.Clone(c.replicas), func(id ids.NodeID) bool {
+	last := c.lastLeader()
+	if c.available(last) && c.neverReports(last) {
+		return last
+	}
+	var candidates, missing []ids.NodeID
+	for _, id := range c.replicas {
 		_, reported := c.logEnd(id)
-		return reported && c.available(id) || c.env.Image.Cluster.Broker(id) == nil
-	})
-	uncompared := missing
+		if reported || id == last || c.neverReports(id) && c.available(id) {
+			candidates = append(candidates, id)
+		}
+		if c.awaits(id) {
+			missing = append(missing, id)
+		}
+	}
+	leader, uncompared := c.bestLog(candidates), missing
 	if slices.Contains(missing, last) {
-		leader, uncompared = last, without(c.replicas, last)
+		uncompared = without(c.replicas, last)
 	}
 	if c.available(leader) && (len(missing) == 0 || c.available(last) && c.env.waitedFor(uncompared, last)) {
 		return leader
@@ -94,15 +103,24 @@ func (c *change) recoveryLeader() ids.NodeID {
 	return ids.NoNode
 }
 
-// contradictsLastLeader reports whether a replica has a record of a later epoch at an offset that the last leader has too.
-// Such a log seems longer, but its end was never committed. The last leader may have committed its own records at these
-// offsets without appending any in its own epoch, as in figure 8 of the Raft paper.
-func (c *change) contradictsLastLeader(id ids.NodeID) bool {
-	last, reported := c.logEnd(c.lastLeader())
-	own, _ := c.env.Sessions.logEnd(id, c.key)
-	return reported && last.Epoch != ids.NoEpoch && slices.ContainsFunc(own.RecentEpochs, func(first ids.OffsetAndEpoch) bool {
-		return first.Epoch > last.Epoch && first.Offset < last.Offset
-	})
+// awaits reports whether the recovery waits for a replica.
+func (c *change) awaits(id ids.NodeID) bool {
+	_, reported := c.logEnd(id)
+	switch {
+	case c.env.Image.Cluster.Broker(id) == nil:
+		return false
+	case c.neverReports(id): // it is needed only as the last leader, or in place of one that has lost records
+		return !c.available(id) && (id == c.lastLeader() || c.lastLeader() == ids.NoNode)
+	}
+	return !reported || !c.available(id)
+}
+
+// neverReports reports whether a broker sends no log ends, as those of Apache Kafka. The controller does not ask such a
+// broker with Fetch, because a controller needs no credentials for the brokers' listeners.
+func (c *change) neverReports(id ids.NodeID) bool {
+	b := c.env.Image.Cluster.Broker(id)
+	_, reported := c.logEnd(id)
+	return b != nil && !reported && !extensions.Supports(b.Registration(), extensions.LogEnds)
 }
 
 // waitedFor reports whether the last leader has been back for so long that the election goes on without
@@ -118,49 +136,15 @@ func (e *Env) waitedFor(replicas []ids.NodeID, last ids.NodeID) bool {
 // uncleanLeader returns the available replica that probably has the most records, or NoNode.
 func (c *change) uncleanLeader() ids.NodeID {
 	available := slices.DeleteFunc(slices.Clone(c.replicas), func(id ids.NodeID) bool { return !c.available(id) })
-	last, longest := c.lastLeader(), c.longestLog(available)
-	if _, reported := c.logEnd(last); !reported && c.needsRecovery() && c.available(last) {
-		return last
-	}
-	if end, _ := c.logEnd(longest); end.Offset > 0 {
-		return longest
-	}
-	// A log that was not reported may have records, and the reported ones have none.
-	unreported := slices.DeleteFunc(slices.Clone(available), func(id ids.NodeID) bool { _, ok := c.logEnd(id); return ok })
-	return c.firstAvailable(append(unreported, available...))
+	return c.bestLog(available)
 }
 
-func (c *change) firstAvailable(replicas []ids.NodeID) ids.NodeID {
-	if i := slices.IndexFunc(replicas, c.available); i >= 0 {
-		return replicas[i]
-	}
-	return ids.NoNode
-}
-
-// longestLog returns the replica with the longest reported log, or NoNode. Among equal logs it prefers
-// an available replica, and then the last leader.
-func (c *change) longestLog(replicas []ids.NodeID) ids.NodeID {
-	best, bestEnd := ids.NoNode, ids.OffsetAndEpoch{}
-	for _, id := range replicas {
-		end, reported := c.logEnd(id)
-		if !reported || c.contradictsLastLeader(id) {
-			continue
-		}
-		preferred := c.available(id) && (!c.available(best) || id == c.lastLeader())
-		if best == ids.NoNode || end.Longer(bestEnd) || preferred && !bestEnd.Longer(end) {
-			best, bestEnd = id, end
-		}
-	}
-	return best
-}
-
-// logEnd returns what the registered process of a broker has reported since the partition lost its leader.
-func (c *change) logEnd(id ids.NodeID) (ids.OffsetAndEpoch, bool) {
-	r, ok := c.env.Sessions.logEnd(id, c.key)
-	if !ok || c.p.HasLeader() || r.LeaderEpoch != c.p.LeaderEpoch {
-		return ids.OffsetAndEpoch{}, false
-	}
-	return r.End, true
+// HasAllLogEnds reports whether an election for a partition without a leader can compare the logs of all replicas.
+func (l *Sessions) HasAllLogEnds(topic ids.TopicID, index int32, p *image.Partition) bool {
+	return len(p.Replicas) == 1 || !slices.ContainsFunc(p.Replicas, func(id ids.NodeID) bool {
+		end, reported := l.logEnd(id, partitionKey{topic, index})
+		return !reported || end.LeaderEpoch != p.LeaderEpoch
+	})
 }
 
 // disqualify ends the claim of a replica that has lost records to lead without a comparison of logs. It

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/controller/records"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/extensions"
@@ -17,30 +18,57 @@ import (
 type crashedCluster struct {
 	*Env
 	t *testing.T
+	// kafka has the brokers that run Apache Kafka.
+	kafka map[int32]bool
+}
+
+// eachCluster runs f with and without eligible leader replicas, before any broker has failed.
+func eachCluster(t *testing.T, replicas int, kafka []int32, f func(c crashedCluster)) {
+	for _, elr := range []bool{true, false} {
+		t.Run(fmt.Sprint("elr=", elr), func(t *testing.T) {
+			c, brokers := crashedCluster{kafkaLike(t), t, map[int32]bool{}}, []int32{2, 3, 4}[:replicas]
+			c.Config, _ = configs.Resolve(map[string]string{"node.id": "1", "process.roles": "broker,controller", "log.dirs": "/d", "controller.listener.names": "CONTROLLER"})
+			c.setELR(t, elr)
+			for _, id := range kafka {
+				c.kafka[id] = true
+			}
+			for _, id := range brokers {
+				c.restart(id)
+			}
+			c.createOn(t, brokers...)
+			f(c)
+		})
+	}
 }
 
 // eachCrash runs f with and without eligible leader replicas. If `outlived` is set, broker 2 sends a
 // heartbeat after the others were fenced.
 func eachCrash(t *testing.T, replicas int, outlived bool, f func(c crashedCluster)) {
-	for _, elr := range []bool{true, false} {
-		t.Run(fmt.Sprint("elr=", elr), func(t *testing.T) {
-			c, brokers := crashedCluster{kafkaLike(t), t}, []int32{2, 3, 4}[:replicas]
-			c.Config, _ = configs.Resolve(map[string]string{"node.id": "1", "process.roles": "broker,controller", "log.dirs": "/d", "controller.listener.names": "CONTROLLER"})
-			c.setELR(t, elr)
-			for _, id := range brokers {
-				c.join(t, id, 1)
-			}
-			c.createOn(t, brokers...)
-			for _, id := range brokers[1:] {
-				c.apply(t, Fence(c.Env, ids.NodeID(id)))
-			}
-			if outlived {
-				c.heartbeat(t, 2, c.Image.Cluster.Broker(2).Epoch, nil)
-			}
-			c.apply(t, Fence(c.Env, 2))
-			f(c)
-		})
+	eachCluster(t, replicas, nil, func(c crashedCluster) {
+		c.fence([]ids.NodeID{3, 4}[:replicas-1]...)
+		if outlived {
+			c.heartbeat(c.t, 2, c.Image.Cluster.Broker(2).Epoch, nil)
+		}
+		c.fence(2)
+		f(c)
+	})
+}
+
+func (c crashedCluster) fence(brokers ...ids.NodeID) {
+	for _, id := range brokers {
+		c.apply(c.t, Fence(c.Env, id))
 	}
+}
+
+func (c crashedCluster) setMinISR(n string) {
+	r := &records.ConfigRecord{ResourceType: int8(image.TopicResource), ResourceName: "t", Name: minISRKey, Value: &n}
+	c.apply(c.t, Decision{Records: []records.Versioned{{Record: r}}})
+}
+
+// restart registers and unfences a broker after a crash.
+func (c crashedCluster) restart(id int32) {
+	c.register(id, func(*kmsg.BrokerRegistrationRequest) {})
+	c.heartbeat(c.t, id, c.Image.Cluster.Broker(ids.NodeID(id)).Epoch, nil)
 }
 
 // report sends a heartbeat with the end of a broker's log.
@@ -53,13 +81,17 @@ func (c crashedCluster) report(id int32, epoch ids.LeaderEpoch, end ids.Offset, 
 }
 
 func (c crashedCluster) returns(id int32, epoch ids.LeaderEpoch, end ids.Offset) {
-	c.restartBroker(c.t, id, false)
+	c.restart(id)
 	c.report(id, epoch, end, false)
 }
 
 func (c crashedCluster) register(id int32, change func(*kmsg.BrokerRegistrationRequest)) {
 	c.Now += 9000
-	req := registrationOf(id, 99)
+	req := registrationOf(id, 0)
+	req.IncarnationID[14], req.IncarnationID[15] = byte(id), byte(c.NextOffset)
+	if !c.kafka[id] {
+		copy(req.IncarnationID[:], extensions.QueuePrefix)
+	}
 	change(req)
 	d, err := RegisterBroker(c.Env, req)
 	if err != nil {
@@ -104,18 +136,6 @@ func TestRecoveryElectsTheLongestLog(t *testing.T) {
 	}
 }
 
-// The last leader's log ends at 9 in epoch 0. Broker 3 has records of epoch 1.
-func TestRecoveryIgnoresALogThatContradictsTheLastLeader(t *testing.T) {
-	for epochStart, want := range map[ids.Offset]ids.NodeID{8: 2, 9: 3} {
-		eachCrash(t, 2, false, func(c crashedCluster) {
-			c.returns(2, 0, 9)
-			c.restartBroker(c.t, 3, false)
-			c.report(3, 1, 20, false, ids.OffsetAndEpoch{Offset: epochStart, Epoch: 1})
-			c.leaderAfter(0, want)
-		})
-	}
-}
-
 func TestRecoveryWaitsALimitedTimeIfTheLastLeaderShowsNoLoss(t *testing.T) {
 	for outlived, wait := range map[bool]int64{false: 300_000, true: formerReplicaWaitMs} {
 		eachCrash(t, 2, outlived, func(c crashedCluster) {
@@ -126,13 +146,82 @@ func TestRecoveryWaitsALimitedTimeIfTheLastLeaderShowsNoLoss(t *testing.T) {
 	}
 }
 
-// Brokers of Apache Kafka report no log ends.
+// The brokers run, but cannot open their logs.
 func TestRecoveryWithoutReports(t *testing.T) {
 	eachCrash(t, 2, true, func(c crashedCluster) {
-		c.restartBroker(c.t, 3, false)
-		c.restartBroker(c.t, 2, false)
+		c.restart(3)
+		c.restart(2)
 		c.leaderAfter(299_999, ids.NoNode)
 		c.leaderAfter(1, 2)
+	})
+}
+
+// Brokers of Apache Kafka report no log ends, so the recovery never waits for those.
+func TestRecoveryBesideApacheKafka(t *testing.T) {
+	for name, x := range map[string]struct {
+		kafka int32
+		steps func(c crashedCluster)
+	}{
+		"it was the last leader": {2, func(c crashedCluster) {
+			c.returns(3, 0, 9)
+			c.leaderAfter(day, ids.NoNode)
+			c.restart(2)
+			c.leaderAfter(0, 2)
+		}},
+		"it runs": {3, func(c crashedCluster) {
+			c.restart(3)
+			c.returns(2, 0, 5)
+			c.leaderAfter(0, ids.NoNode)
+			c.returns(4, 0, 9)
+			c.leaderAfter(0, 4)
+		}},
+		"it is down": {3, func(c crashedCluster) {
+			c.returns(4, 0, 9)
+			c.returns(2, 0, 9)
+			c.leaderAfter(0, 2)
+		}},
+		"it alone may be complete": {3, func(c crashedCluster) {
+			c.returns(4, 0, 7)
+			c.restart(2)
+			c.report(2, 0, 8, true)
+			c.leaderAfter(day, ids.NoNode)
+			c.restart(3)
+			c.leaderAfter(0, 3)
+		}},
+		"it was out of sync": {4, func(c crashedCluster) {
+			c.restart(4)
+			c.restart(2)
+			c.report(2, 0, 8, true)
+			c.returns(3, 0, 9)
+			c.leaderAfter(0, 3)
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			eachCluster(t, 3, []int32{x.kafka}, func(c crashedCluster) {
+				c.setMinISR("2")
+				c.fence(4, 3, 2)
+				if c.elr() { // otherwise an absent member of the ELR would be awaited, because it may have stopped cleanly
+					c.register(3, func(*kmsg.BrokerRegistrationRequest) {})
+				}
+				x.steps(c)
+			})
+		})
+	}
+}
+
+// Apache Kafka would elect the empty log.
+func TestRecoveryWithoutAnyReportPassesOverANewDisk(t *testing.T) {
+	newDir := ids.DirectoryID{2, 222}
+	eachCluster(t, 2, []int32{2, 3}, func(c crashedCluster) {
+		c.fence(3)
+		c.Sessions = NewSessions(c.Image, 9000, c.Now)
+		c.fence(2)
+		c.restart(3)
+		c.register(2, func(r *kmsg.BrokerRegistrationRequest) { r.LogDirs[0] = newDir })
+		c.heartbeat(c.t, 2, c.Image.Cluster.Broker(2).Epoch, nil)
+		c.leaderAfter(0, ids.NoNode)
+		c.reportDirectory(c.t, 2, newDir)
+		c.leaderAfter(0, 3)
 	})
 }
 
@@ -143,7 +232,7 @@ func TestRecoveryWaitsForAllIfTheLastLeaderHasLostRecords(t *testing.T) {
 	}
 	for name, lose := range map[string]func(crashedCluster){
 		"a lost tail": func(c crashedCluster) {
-			c.restartBroker(c.t, 2, false)
+			c.restart(2)
 			c.report(2, 0, 1, true)
 		},
 		"older files after a clean stop": func(c crashedCluster) {
@@ -183,18 +272,6 @@ func TestUncleanElectionTakesTheLongestAvailableLog(t *testing.T) {
 		d, _ := ElectLeaders(c.Env, req)
 		c.apply(c.t, d)
 		c.leaderAfter(0, 4)
-	})
-}
-
-func TestUncleanElectionIgnoresALogThatContradictsTheLastLeader(t *testing.T) {
-	eachCrash(t, 3, false, func(c crashedCluster) {
-		c.returns(2, 0, 9)
-		c.restartBroker(c.t, 3, false)
-		c.report(3, 1, 20, false, ids.OffsetAndEpoch{Offset: 8, Epoch: 1})
-		c.leaderAfter(0, ids.NoNode)
-		d, _ := ElectLeaders(c.Env, &kmsg.ElectLeadersRequest{ElectionType: 1})
-		c.apply(c.t, d)
-		c.leaderAfter(0, 2)
 	})
 }
 

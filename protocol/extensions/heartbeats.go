@@ -29,11 +29,13 @@ type LogEnd struct {
 	End ids.OffsetAndEpoch
 	// Incomplete is set if the log ends before a high watermark that the broker has stored.
 	Incomplete bool
-	// RecentEpochs are the first records of the log's last epochs, as far as they are not known to be committed.
+	// RecentEpochs are the first records of the log's last epochs, as far as they are not known to be committed. The
+	// record before the first of them precedes them in the list, if the log has it.
 	RecentEpochs []ids.OffsetAndEpoch
 }
 
-// RecentEpochsTag maps indexes in LogEndsTag to the epochs that begin at or after that log's stored high watermark.
+// RecentEpochsTag maps indexes in LogEndsTag to the epochs that begin at or after that log's stored high watermark,
+// and to the epoch before them.
 var RecentEpochsTag = Tag[map[int][]ids.OffsetAndEpoch]{number: 1_000_086}
 
 // Equal reports whether all fields are equal.

@@ -77,7 +77,10 @@ func TestShorterLogNeverWins(t *testing.T) {
 					})
 					rig.Must(w.T, w.Brokers[1].Start())
 					expectRecords(w, 5)
-					awaitControllerLine(w, `WARN.*Unclean election.*"brokers": \[1\].*t-0`)
+					awaitControllerLine(w, `INFO.*the logs of all replicas were compared.*"brokers": \[1\].*t-0`)
+					if got := logged(w.Controller, "Unclean election"); len(got) > 0 {
+						t.Errorf("no record is lost, but the controller has logged %q", got)
+					}
 				})
 			})
 		}

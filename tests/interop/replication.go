@@ -29,6 +29,8 @@ func (s *suite) replication() {
 		{"replication/reassign-tool", reassignTool},
 		{"replication/replica-verification-and-log-dirs-tools", verificationTools},
 		{"replication/leaders-and-followers-of-both-kinds", mixedReplicas},
+		{"replication/crash-of-all-under-our-controller", func(t *c) { crashOfAll(t, t.ours, t.home.Light()) }},
+		{"replication/crash-of-all-under-their-controller", func(t *c) { crashOfAll(t, t.home.Light(), t.ours) }},
 	}
 	if s.home == "" {
 		s.skip("replication/", "Apache Kafka could not be fetched", len(cases))
@@ -266,5 +268,32 @@ func mixedReplicas(t *c) {
 		total += 1200
 	}
 	k.wantRecords("both", total)
+	k.sameLogs("both", 3)
+}
+
+// crashOfAll kills three combined nodes at once. Two run `major`, and one of these is the active controller afterwards. All
+// return with their data, so no partition may wait, whichever software was its last leader.
+func crashOfAll(t *c, major, minor node.Software) {
+	k := t.cluster()
+	defer k.end()
+	k.more = map[string]string{
+		"broker.session.timeout.ms":          "6000",    // Apache Kafka's controller refuses a killed broker until its session has ended
+		"gregor.unclean.recovery.timeout.ms": "3600000", // a wait for it fails the case
+	}
+	k.three(major, major, minor)
+	k.spread("both")
+	for _, order := range [][]int{{0, 1, 2}, {2, 1, 0}} {
+		k.produce("both", 3, 200)
+		for _, i := range order {
+			k.check(k.servers[i].Kill())
+		}
+		k.start(k.servers[:2]...)
+		k.start(k.servers[2])
+		if active, _ := k.leader(k.servers...); active == k.servers[2] {
+			k.fatalf("the node that has started last is the active controller")
+		}
+		k.inSync("both")
+	}
+	k.wantRecords("both", 1200)
 	k.sameLogs("both", 3)
 }

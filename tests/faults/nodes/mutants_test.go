@@ -70,8 +70,8 @@ var knownFaults = []knownFault{
 	{"the last leader is elected with an empty disk",
 		staged{1, plain + "partitions=6,log-dirs=1,tls=0", "records", "power-all-wipe"}, `lost-write|client-error: .* lost records`,
 		[]mutant.Edit{{File: "controller/decide/unclean_recovery.go",
-			Old: "	missing := slices.DeleteFunc(",
-			New: "	if MUTANT {\n return c.firstAvailable([]ids.NodeID{last})\n}\n missing := slices.DeleteFunc("}, {
+			Old: "	if c.available(last) && c.neverReports(last) {",
+			New: "	if c.available(last) && (MUTANT || c.neverReports(last)) {"}, {
 			File: "controller/decide/unclean_recovery.go",
 			Old:  "	if len(c.replicas) == 1 || !waits",
 			New:  "	if MUTANT || len(c.replicas) == 1 || !waits"}}},

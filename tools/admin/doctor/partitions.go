@@ -69,7 +69,7 @@ func without(all, some []int32) []int32 {
 // partitions is a check that reports partitions without a leader, replicas that are not in sync, and moves to
 // replicas that are offline. A replica that a move adds is not expected to be in sync.
 func (r *Report) partitions(ctx context.Context, v *visit, adding moves) {
-	var leaderless, behind, removed, stuck, refusing affected
+	var leaderless, unelected, behind, removed, stuck, refusing affected
 	var running []int32
 	for _, b := range v.metadata.Brokers {
 		running = append(running, b.NodeID)
@@ -83,8 +83,11 @@ func (r *Report) partitions(ctx context.Context, v *visit, adding moves) {
 			if v.registered != nil {
 				gone = without(replicas, known)
 			}
-			if p.Leader < 0 {
-				leaderless.add(*t.Topic, awaited(replicas, gone, without(running, p.OfflineReplicas)))
+			online := without(running, p.OfflineReplicas)
+			if p.Leader < 0 && len(without(replicas, online)) == 0 {
+				unelected.add(*t.Topic, replicas)
+			} else if p.Leader < 0 {
+				leaderless.add(*t.Topic, awaited(replicas, gone, online))
 			} else if late := without(without(replicas, gone), p.ISR); len(late) > 0 && len(p.ISR) < len(replicas) {
 				behind.add(*t.Topic, late)
 			}
@@ -94,7 +97,7 @@ func (r *Report) partitions(ctx context.Context, v *visit, adding moves) {
 			if len(added) == 0 {
 				continue
 			}
-			if offline := without(added, without(running, p.OfflineReplicas)); len(offline) > 0 {
+			if offline := without(added, online); len(offline) > 0 {
 				stuck.add(*t.Topic, offline)
 			}
 		}
@@ -109,6 +112,9 @@ func (r *Report) partitions(ctx context.Context, v *visit, adding moves) {
 	}
 	leaderless.report(r, NoLeader, "no broker leads %s, so clients can neither write nor read there",
 		"'gregor cluster unregister ID --force' ends the wait for a broker that is lost. Start or repair the brokers that have the replicas")
+	unelected.report(r, NoLeader, "no broker leads %s, although all replicas are online",
+		"The log of the active controller says what the election waits for. If that lasts, 'gregor cluster elect-leaders --unclean' "+
+			"elects one of the replicas, and may lose records. They are on these brokers")
 	behind.report(r, UnderReplicated, "not all replicas are in sync in %s", behind.catchUpCure(running))
 	removed.report(r, UnderReplicated, "replicas of %s are on brokers that are not registered", "Replace them with 'gregor cluster drain ID --execute', or start new brokers with these ids")
 	refusing.report(r, UnderMinISR, "producers with acks=all get NOT_ENOUGH_REPLICAS from %s",

@@ -105,6 +105,9 @@ func (c *controller) do(command func(*decide.Env) (decide.Decision, error), repl
 		}
 		c.s.checker.decided(c.latest(), img)
 	}
+	after := c.env()
+	after.Image = img
+	after.ObservePartitions(delta.Topics())
 	c.sessions.Apply(d.Session, first-1, c.next-1)
 	c.steps = append(c.steps, step{delta, img, c.cause, func() { reply(d.Reply, err) }})
 	term, end := c.term, len(c.steps)

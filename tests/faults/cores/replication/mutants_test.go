@@ -50,8 +50,8 @@ var mutants = []mutant.Mutant{
 		New:  "	if !clean && !MUTANT {\n"}}},
 	{Name: "the last leader leads again after a crash", Edits: []mutant.Edit{{ // Apache Kafka 4
 		File: "controller/decide/unclean_recovery.go",
-		Old:  "	uncompared := missing\n",
-		New:  "	uncompared := missing\n	if MUTANT && c.available(last) {\n		return last\n	}\n"}}},
+		Old:  "	if c.available(last) && c.neverReports(last) {\n",
+		New:  "	if c.available(last) && (MUTANT || c.neverReports(last)) {\n"}}},
 	{Name: "a stale broker epoch joins the ISR", Edits: []mutant.Edit{{ // before KIP-903
 		File: "controller/decide/alter_partition.go",
 		Old:  "m.BrokerEpoch != anyEpoch && m.BrokerEpoch != b.Epoch {",

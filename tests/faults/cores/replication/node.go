@@ -9,6 +9,7 @@ import (
 	"github.com/gregorbroker/gregor/broker/lifecycle"
 	"github.com/gregorbroker/gregor/broker/replica"
 	"github.com/gregorbroker/gregor/controller/image"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/logdir"
 	"github.com/gregorbroker/gregor/storage/partlog"
@@ -121,7 +122,8 @@ func (n *node) boot() {
 		fail("broker %d does not start: %v", n.id, err)
 	}
 	n.logs, n.stepped, n.fetchedBy = logs, 0, map[ids.NodeID]int64{}
-	n.incarnation = ids.UUID{0: byte(n.id), 1: byte(n.life), 2: byte(n.life >> 8), 15: 1}
+	n.incarnation = ids.UUID{13: byte(n.id), 14: byte(n.life), 15: byte(n.life >> 8)}
+	copy(n.incarnation[:], extensions.QueuePrefix) // the controller waits only for the log ends of gregor's brokers
 	n.registered, n.open, n.fetching = false, false, false
 	n.pausedUntil, n.waiting, n.held, n.onDeath = 0, nil, nil, nil
 	n.tasks = &tasks{n: n}
