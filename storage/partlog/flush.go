@@ -87,6 +87,7 @@ func (l *Log) endFlush(job *flushJob, err error) error {
 		was := max(l.segs.floor(l.recovered), 0)
 		l.recovered = max(l.recovered, min(job.end, l.end))
 		l.appendToList(was, l.segs.floor(l.recovered))
+		l.endTruncation()
 	}
 	l.lastFlush = l.env.Clock()
 	return nil

@@ -65,7 +65,8 @@ func (l *Log) syncBatches() error {
 	case err != nil:
 		return l.fail("flush", err)
 	case l.truncations == job.generation:
-		l.synced, l.truncationUnsynced = job.end, false
+		l.synced = job.end
+		l.endTruncation()
 	}
 	return nil
 }

@@ -1,6 +1,7 @@
 // Package partlog is one partition's log: append, read, flush, truncate, retention and recovery. A log
 // is a directory with segments (package segment), a leader-epoch history (package epochs), a producer
-// state (package producers) and partition.metadata. All files but producers.RecentFile and SegmentListFile are Kafka's.
+// state (package producers) and partition.metadata. All files but producers.RecentFile, SegmentListFile and truncationMark
+// are Kafka's.
 //
 // An append on the leader first validates the batch in the request's buffer, without a lock. Under the
 // writer lock it then checks the producer state, writes offset and leader epoch into the batch, rolls

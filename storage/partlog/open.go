@@ -270,6 +270,8 @@ func (o *opening) sortNames(names []vfs.Entry) (logs []ids.Offset, err error) {
 				l.topicID = id
 			}
 			l.dir.idKnown = id == l.topicID
+		case e.Name == truncationMark:
+			l.truncationUnsynced = true
 		case !ok:
 		case suffix == segment.LogSuffix:
 			logs = append(logs, base)
@@ -281,7 +283,8 @@ func (o *opening) sortNames(names []vfs.Entry) (logs []ids.Offset, err error) {
 	for _, e := range names {
 		base, suffix, ok := splitName(e.Name)
 		orphan := ok && suffix != segment.LogSuffix && suffix != segment.SnapshotSuffix && !have[segment.FileName(base, segment.LogSuffix)]
-		if orphan || strings.HasSuffix(e.Name, segment.DeletedSuffix) && e.Name != SegmentListFile {
+		isOwn := e.Name == SegmentListFile || e.Name == truncationMark
+		if orphan || strings.HasSuffix(e.Name, segment.DeletedSuffix) && !isOwn {
 			why := deletion.Marked
 			if orphan {
 				why = deletion.NoRecords

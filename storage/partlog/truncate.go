@@ -26,44 +26,6 @@ func (l *Log) TruncateTo(off ids.Offset) error {
 	return l.truncateTo(off, nil)
 }
 
-// TruncationUnsynced reports whether the next append would first have to sync a truncation.
-func (l *Log) TruncationUnsynced() bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.truncationUnsynced
-}
-
-// SyncTruncation makes the latest truncation durable. Unlike the sync of an append, it blocks no writer. After
-// ErrFileUnavailable the caller may try again. After any other error the log is unusable.
-func (l *Log) SyncTruncation() error {
-	if !l.TruncationUnsynced() {
-		return nil
-	}
-	return l.syncBatches()
-}
-
-// syncTruncationToWrite makes the latest truncation of the active segment durable. Callers hold wmu and mu. It
-// releases mu during the sync.
-func (l *Log) syncTruncationToWrite() error {
-	s := l.segs.active()
-	if !l.truncationUnsynced || s == nil {
-		return nil
-	}
-	f, err := s.Log()
-	if err != nil {
-		return l.failUnlessTemporary("truncate", err)
-	}
-	defer f.Acquire().Release()
-	l.mu.Unlock()
-	err = f.Sync()
-	l.mu.Lock()
-	if err != nil {
-		return l.fail("truncate", err)
-	}
-	l.truncationUnsynced = false
-	return nil
-}
-
 // TruncateAside is TruncateTo for batches that may have no other copy. It keeps them in a new directory, and removes nothing
 // if that fails.
 func (l *Log) TruncateAside(off ids.Offset, dir string) error {
@@ -156,7 +118,7 @@ func (l *Log) truncateTo(off ids.Offset, keep *strayDir) error {
 		if err != nil { // nothing was removed yet
 			return l.failUnlessTemporary("truncate", err)
 		}
-		if err := l.truncate(off, durable, keep); err != nil {
+		if err := l.truncate(off, durable || !l.deferTruncationSync(), keep); err != nil {
 			return l.fail("truncate", err)
 		}
 		return nil
@@ -223,13 +185,16 @@ func (l *Log) truncate(off ids.Offset, durable bool, keep *strayDir) error {
 	}
 	l.producers.state, l.decided = nil, false // loaded again when needed
 	l.epochs.TruncateEnd(l.end)
-	l.truncationUnsynced = !durable
 	if !durable {
 		l.indexesCut = true
 		l.epochsDirty = true // so that the next flush has something to do
 		return nil
 	}
-	return errors.Join(l.saveEpochs(), vfs.AwaitRelease(func() error { return l.dir.syncNames(l.dir.Path) }))
+	err := errors.Join(l.saveEpochs(), vfs.AwaitRelease(func() error { return l.dir.syncNames(l.dir.Path) }))
+	if err == nil {
+		l.endTruncation()
+	}
+	return err
 }
 
 // unlistMissing takes incomplete segments out of the list after a truncation has removed them. Callers hold wmu and mu.
@@ -344,7 +309,7 @@ func (l *Log) restart(r RemotePart, keep *strayDir) error {
 	if err := errors.Join(l.saveEpochs(), l.dir.syncNames(l.dir.Path)); err != nil {
 		return l.fail("truncate", err)
 	}
-	l.truncationUnsynced = false
+	l.endTruncation()
 	if _, err := l.rollTo(off, l.config.Load(), l.env.Clock()); errors.Is(err, ErrDiskFull) || errors.Is(err, ErrFileUnavailable) {
 		return nil // the next append creates the segment; after a restart before it, the log is empty
 	} else if err != nil {

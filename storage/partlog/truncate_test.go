@@ -96,9 +96,11 @@ func TestTruncationIsDurableBeforeTheLogGoesOn(t *testing.T) {
 		return nil
 	}
 	for name, goOn := range map[string]func(*Log) error{
-		"sync":      (*Log).SyncTruncation,
-		"roll":      (*Log).Roll,
-		"as leader": func(l *Log) error { return appendTo(l, 2, 23) },
+		"sync":       (*Log).SyncTruncation,
+		"flush":      (*Log).Flush,
+		"after kill": func(l *Log) error { return appendTo(l, 2, 23) },
+		"roll":       (*Log).Roll,
+		"as leader":  func(l *Log) error { return appendTo(l, 2, 23) },
 		"as follower": func(l *Log) error {
 			v := batch.View(makeBatch(1, testNow, 1000, 20, batch.Options{}))
 			v.SetBaseOffset(20)
@@ -124,11 +126,17 @@ func TestTruncationIsDurableBeforeTheLogGoesOn(t *testing.T) {
 			fsys.Set(vfs.Fault{Op: vfs.OpSync, Err: syscall.EIO}, vfs.Fault{Op: vfs.OpSyncDir, Err: syscall.EIO})
 			must(l.TruncateTo(20))
 			fsys.Set()
+			if name == "after kill" {
+				must(l.Close(false))
+				o := testOptions(fsys, quietEnv(), &cfg)
+				o.RecoveryPoint = 10
+				l = mustOpen(t, o)
+			}
 			if !l.TruncationUnsynced() {
 				t.Fatal("the truncation counts as durable without a sync")
 			}
 			must(goOn(l))
-			if l.TruncationUnsynced() {
+			if _, err := mem.Stat(l.Dir() + "/" + truncationMark); err == nil || l.TruncationUnsynced() {
 				t.Error("the next append would sync the truncation again")
 			}
 			for seed := range uint64(30) {
