@@ -126,7 +126,7 @@ func (c *change) updateELR() {
 		}
 		return
 	}
-	if len(c.isr) >= c.minISR {
+	if len(c.isr) >= min(c.minISR, len(c.replicas)) {
 		c.elr = nil
 		return
 	}

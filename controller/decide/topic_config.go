@@ -86,14 +86,12 @@ func (e *Env) electionOf(topic string) election {
 	return online
 }
 
-// minISR returns min.insync.replicas of a topic, but at most the topic's replication factor.
+// minISR returns min.insync.replicas of a topic. Its partitions may have different numbers of replicas, so each
+// caps the value by its own (KAFKA-21266).
 func (e *Env) minISR(t *image.Topic) int {
 	n, err := strconv.Atoi(e.topicConfig(t.Name, minISRKey))
 	if err != nil || n < 1 {
 		n = 1
-	}
-	if p := t.Partition(0); p != nil {
-		n = min(n, len(p.Replicas))
 	}
 	return n
 }

@@ -275,6 +275,24 @@ func TestUncleanElectionTakesTheLongestAvailableLog(t *testing.T) {
 	})
 }
 
+// Partition 0 has fewer replicas than min.insync.replicas, as in the middle of a change of the replication factor.
+func TestEachPartitionHasItsOwnMinISR(t *testing.T) {
+	c := crashedCluster{Env: kafkaLike(t), t: t}
+	c.setELR(t, true)
+	c.restart(2)
+	c.restart(3)
+	c.createOn(t, 2)
+	c.setMinISR("2")
+	second := &records.PartitionRecord{TopicID: c.Image.Topics.ByName("t").ID, PartitionID: 1, Leader: 2,
+		Replicas: []ids.NodeID{2, 3}, ISR: []ids.NodeID{2, 3}, Directories: []ids.DirectoryID{{2, 200}, {3, 200}}}
+	c.apply(t, Decision{Records: []records.Versioned{{Record: second, Version: 2}}})
+	c.fence(3, 2)
+	c.heartbeat(t, 3, c.Image.Cluster.Broker(3).Epoch, nil)
+	if p := c.Image.Topics.ByName("t").Partition(1); p.Leader != 3 || p.Recovering {
+		t.Errorf("the complete replica does not lead: %+v", *p)
+	}
+}
+
 func TestReplicaInAFailedDirectoryCannotJoinTheISR(t *testing.T) {
 	e, topic := threeBrokers(t, false)
 	e.apply(t, Decision{Records: []records.Versioned{{Version: 2, Record: &records.BrokerRegistrationChangeRecord{
