@@ -46,6 +46,8 @@ type cluster struct {
 	*c
 	servers node.Cluster
 	more    map[string]string // additional properties of the nodes that `three` and `addLogin` start
+	// expectedError is a part of the error lines that the case causes on purpose, or "".
+	expectedError string
 }
 
 func (t *c) cluster() *cluster { return &cluster{c: t} }
@@ -90,6 +92,7 @@ func (k *cluster) checkOutputs() any {
 				strings.Contains(lines[i+1], "FeaturesPublisher.features()") || // a request during the start
 				strings.Contains(lines[i+1], "ControllerServer.raftManager()") || // a request during the shutdown
 				strings.Contains(lines[i+1], closedWhileReading) ||
+				k.expectedError != "" && strings.Contains(line, k.expectedError) ||
 				strings.Contains(line, "queue overloaded") ||
 				timedOut.MatchString(line) ||
 				strings.Contains(line, "Exceptionally slow controller event") || // the machine is busy

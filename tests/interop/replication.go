@@ -280,6 +280,7 @@ func crashOfAll(t *c, major, minor node.Software) {
 		"broker.session.timeout.ms":          "6000",    // Apache Kafka's controller refuses a killed broker until its session has ended
 		"gregor.unclean.recovery.timeout.ms": "3600000", // a wait for it fails the case
 	}
+	k.expectedError = "Partitions have no leader"
 	k.three(major, major, minor)
 	k.spread("both")
 	for _, order := range [][]int{{0, 1, 2}, {2, 1, 0}} {

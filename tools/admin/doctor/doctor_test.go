@@ -149,7 +149,8 @@ func TestClusterIsWrong(t *testing.T) {
 	metadata.ClusterID = &id
 	metadata.Brokers = []kmsg.MetadataResponseBroker{{NodeID: 1, Host: "127.0.0.1", Port: int32(n)}, {NodeID: 2, Host: "127.0.0.1", Port: 1}}
 	metadata.Topics = []kmsg.MetadataResponseTopic{{Topic: &topic, Partitions: []kmsg.MetadataResponseTopicPartition{
-		{Leader: 1, Replicas: []int32{1, 2}, ISR: []int32{1}}, {Partition: 1, Leader: -1, Replicas: []int32{2}}}}}
+		{Leader: 1, Replicas: []int32{1, 2}, ISR: []int32{1}}, {Partition: 1, Leader: -1, Replicas: []int32{3}},
+		{Partition: 2, Leader: -1, Replicas: []int32{1, 2}}}}}
 	cluster.Brokers = []kmsg.DescribeClusterResponseBroker{{NodeID: 3, IsFenced: true}}
 	now := time.Now().Add(-time.Hour).UnixMilli()
 	quorum.Topics = []kmsg.DescribeQuorumResponseTopic{{Partitions: []kmsg.DescribeQuorumResponseTopicPartition{{LeaderID: 7,
@@ -169,7 +170,8 @@ func TestClusterIsWrong(t *testing.T) {
 		}
 	}
 	wants("older than Kafka 2.1", "broker 2 advertises 127.0.0.1:1: nothing listens", "controller 7: its clock and the one of this machine differ by 1h0m", "controller 8: it does not follow",
-		"broker 3: it is fenced", "no broker leads 1 partition (orders)", "not all replicas are in sync in 1 partition (orders)",
+		"broker 3: it is fenced", "no broker leads 1 partition (orders), so", "not all replicas are in sync in 1 partition (orders)",
+		"no broker leads 1 partition (orders), although all replicas are online",
 		"producers with acks=all get NOT_ENOUGH_REPLICAS from 1 partition (orders)")
 
 	quorum.Topics[0].Partitions[0].LeaderID = -1
