@@ -92,6 +92,10 @@ func (c *change) recoveryLeader() ids.NodeID {
 			missing = append(missing, id)
 		}
 	}
+	if len(missing) == 0 && c.wouldGuess(candidates) {
+		c.awaited = slices.DeleteFunc(candidates, func(id ids.NodeID) bool { return !c.neverReports(id) })
+		return ids.NoNode
+	}
 	leader, uncompared := c.bestLog(candidates), missing
 	if slices.Contains(missing, last) {
 		uncompared = without(c.replicas, last)
@@ -113,6 +117,13 @@ func (c *change) awaits(id ids.NodeID) bool {
 		return !c.available(id) && (id == c.lastLeader() || c.lastLeader() == ids.NoNode)
 	}
 	return !reported || !c.available(id)
+}
+
+// wouldGuess reports whether neither the logs nor the history show the best candidate, as after a recovery of the quorum.
+// Only an operator may then risk the records of a log that is not reported.
+func (c *change) wouldGuess(candidates []ids.NodeID) bool {
+	wasInSync := func(id ids.NodeID) bool { return c.inSyncUntil(id).after(unknownPeriod) }
+	return slices.ContainsFunc(candidates, c.neverReports) && !slices.ContainsFunc(candidates, wasInSync)
 }
 
 // neverReports reports whether a broker sends no log ends, as those of Apache Kafka. The controller does not ask such a

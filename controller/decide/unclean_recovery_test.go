@@ -209,8 +209,8 @@ func TestRecoveryBesideApacheKafka(t *testing.T) {
 	}
 }
 
-// Apache Kafka would elect the empty log.
-func TestRecoveryWithoutAnyReportPassesOverANewDisk(t *testing.T) {
+// The last leader has a new disk, and nothing is known of the other log. Apache Kafka would elect the empty one.
+func TestOnlyAnOperatorElectsAnUnknownLog(t *testing.T) {
 	newDir := ids.DirectoryID{2, 222}
 	eachCluster(t, 2, []int32{2, 3}, func(c crashedCluster) {
 		c.fence(3)
@@ -219,8 +219,10 @@ func TestRecoveryWithoutAnyReportPassesOverANewDisk(t *testing.T) {
 		c.restart(3)
 		c.register(2, func(r *kmsg.BrokerRegistrationRequest) { r.LogDirs[0] = newDir })
 		c.heartbeat(c.t, 2, c.Image.Cluster.Broker(2).Epoch, nil)
-		c.leaderAfter(0, ids.NoNode)
 		c.reportDirectory(c.t, 2, newDir)
+		c.leaderAfter(day, ids.NoNode)
+		d, _ := ElectLeaders(c.Env, &kmsg.ElectLeadersRequest{ElectionType: 1})
+		c.apply(c.t, d)
 		c.leaderAfter(0, 3)
 	})
 }
