@@ -6,8 +6,8 @@ import (
 )
 
 // backgroundTasks runs work that would block a shard's goroutine for too long. At most `limit` tasks
-// run at once; the others are queued and use no goroutine. When a topic is created, every group that
-// subscribes to a regular expression queues a task.
+// run at once; the others are queued and use no goroutine. The tasks are the assignments of large groups,
+// and the matching of regular expressions, which every such group queues when a topic is created.
 type backgroundTasks struct {
 	limit   int
 	stopped atomic.Bool // read by running tasks

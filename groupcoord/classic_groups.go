@@ -71,7 +71,7 @@ func (k *classicGroups) memberCommitted(group, member string, now int64) {
 	k.RefreshSession(k.Get(group), member, now)
 }
 
-func (k *classicGroups) releaseNotified(int64) {
+func (k *classicGroups) releaseNotified() {
 	k.TakeNotifications(func(group, member string) {
 		if member == "" {
 			k.sh.heldHeartbeats.releaseGroup(group)

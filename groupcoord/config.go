@@ -22,7 +22,7 @@ type Config struct {
 	InitialRebalanceDelay  int32 // group.initial.rebalance.delay.ms
 	NewMemberJoinTimeout   int32 // how long a new member may wait for its first JoinGroup answer; in Kafka this time is constant
 	OffsetsCommitTimeout   int32 // offsets.commit.timeout.ms
-	BackgroundThreads      int32 // group.coordinator.background.threads: number of groups whose regular expressions are matched at the same time
+	BackgroundThreads      int32 // group.coordinator.background.threads: see backgroundTasks
 
 	ConsumerMaxSize            int32    // group.consumer.max.size
 	ConsumerAssignors          []string // group.consumer.assignors, by their short names

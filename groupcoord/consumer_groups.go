@@ -88,6 +88,7 @@ func (k *consumerGroups) expire(now int64) runtime.Outcome {
 	if d.Match != nil {
 		k.matchTopics(d.Match)
 	}
+	k.startJob(d.Job, func(d modern.Decision) runtime.Outcome { return k.outcome(consumer.Decision{Decision: d}, nil) })
 	return k.outcome(d, nil)
 }
 

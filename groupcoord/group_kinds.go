@@ -58,7 +58,7 @@ type groupKind interface {
 
 	HasNotifications() bool
 	// releaseNotified releases held heartbeats that have a new answer.
-	releaseNotified(now int64)
+	releaseNotified()
 	deadline() (int64, bool)
 	expire(now int64) runtime.Outcome
 	Shift(ms int64)

@@ -31,7 +31,7 @@ import (
 const minHeartbeatInterval = 20
 
 // maxReleased is the largest number of held heartbeats that one outcome answers.
-const maxReleased = 1000
+const maxReleased = 100
 
 // heldHeartbeat is one heartbeat that is held.
 type heldHeartbeat struct {
@@ -50,22 +50,10 @@ type heldHeartbeat struct {
 
 // heldHeartbeats holds the held heartbeats of a shard.
 type heldHeartbeats struct {
-	groups      map[string]*heldInGroup
-	timers      timer.Queue[*heldHeartbeat]
-	sweepTimers timer.Queue[*heldInGroup]
-	released    []*heldHeartbeat // to be answered, in this order
-	count       int
-}
-
-// heldInGroup holds the held heartbeats of one group. A member is behind if its heartbeat would get a
-// new answer. A sweep releases the heartbeats of all members that are behind. In a large group there
-// is at most one sweep per interval.
-type heldInGroup struct {
-	id         string
-	byMember   map[string]*heldHeartbeat
-	sweptAt    int64 // ms, when the last sweep began
-	sweepTimer timer.Timer[*heldInGroup]
-	behind     func(group, member string) bool
+	groups   map[string]map[string]*heldHeartbeat // by group id and member id
+	timers   timer.Queue[*heldHeartbeat]
+	released []*heldHeartbeat // to be answered, in this order
+	count    int
 }
 
 // add holds a heartbeat until the given time in ms. If an older heartbeat of the same member is still
@@ -73,46 +61,39 @@ type heldInGroup struct {
 func (t *heldHeartbeats) add(h *heldHeartbeat, until int64) {
 	t.releaseMember(h.group, h.member) // may remove the group's entry
 	if t.groups == nil {
-		t.groups = map[string]*heldInGroup{}
+		t.groups = map[string]map[string]*heldHeartbeat{}
 	}
-	g := t.groups[h.group]
-	if g == nil {
-		g = &heldInGroup{id: h.group, byMember: map[string]*heldHeartbeat{}}
-		t.groups[h.group] = g
+	if t.groups[h.group] == nil {
+		t.groups[h.group] = map[string]*heldHeartbeat{}
 	}
 	h.unanswered = true
 	h.timer.Value = h
 	t.timers.Set(&h.timer, until)
-	g.byMember[h.member] = h
+	t.groups[h.group][h.member] = h
 	t.count++
 }
 
 // releaseGroup releases all held heartbeats of a group.
 func (t *heldHeartbeats) releaseGroup(group string) {
-	if g := t.groups[group]; g != nil {
-		for _, h := range g.byMember {
-			t.release(h)
-		}
+	for _, h := range t.groups[group] {
+		t.release(h)
 	}
 }
 
 // releaseMember releases the held heartbeat of a member, if there is one.
 func (t *heldHeartbeats) releaseMember(group, member string) {
-	if g := t.groups[group]; g != nil {
-		if h := g.byMember[member]; h != nil {
-			t.release(h)
-		}
+	if h := t.groups[group][member]; h != nil {
+		t.release(h)
 	}
 }
 
 // supersede removes the held heartbeat of a member that has sent a newer heartbeat. If the result is
 // not nil, the caller must call the returned function to answer the older heartbeat.
 func (t *heldHeartbeats) supersede(group, member string) func(error) {
-	g := t.groups[group]
-	if g == nil || g.byMember[member] == nil || g.byMember[member].answerOriginal == nil {
+	h := t.groups[group][member]
+	if h == nil || h.answerOriginal == nil {
 		return nil
 	}
-	h := g.byMember[member]
 	t.remove(h)
 	return h.answerOriginal
 }
@@ -127,70 +108,35 @@ func (t *heldHeartbeats) remove(h *heldHeartbeat) {
 // release moves a held heartbeat to the list heldHeartbeats.released, so that it will be answered soon.
 func (t *heldHeartbeats) release(h *heldHeartbeat) {
 	g := t.groups[h.group]
-	if g == nil || g.byMember[h.member] != h {
+	if g[h.member] != h {
 		return
 	}
-	delete(g.byMember, h.member)
+	delete(g, h.member)
 	t.count--
-	if len(g.byMember) == 0 && !g.sweepTimer.IsSet() {
+	if len(g) == 0 {
 		delete(t.groups, h.group)
 	}
 	t.timers.Cancel(&h.timer)
 	t.released = append(t.released, h)
 }
 
-// scheduleSweep schedules a sweep, which releases the heartbeats of all members that are behind. The
-// interval between two sweeps grows with the group's size, so that one answer can contain many
-// changes.
-func (t *heldHeartbeats) scheduleSweep(group string, members int, behind func(group, member string) bool, now int64) {
-	g := t.groups[group]
-	if g == nil || g.sweepTimer.IsSet() {
-		return
-	}
-	g.sweepTimer.Value, g.behind = g, behind
-	t.sweepTimers.Set(&g.sweepTimer, max(now, g.sweptAt+max(50, int64(members)/50)))
-}
-
-// releaseDue releases the heartbeats whose timers are due. If the sweep of a group is due, releaseDue
-// also releases the heartbeats of the members that are behind.
+// releaseDue releases the heartbeats whose timers are due.
 func (t *heldHeartbeats) releaseDue(now int64) {
 	for a := t.timers.Pop(now); a != nil; a = t.timers.Pop(now) {
 		t.release(a.Value)
 	}
-	for a := t.sweepTimers.Pop(now); a != nil; a = t.sweepTimers.Pop(now) {
-		g := a.Value
-		g.sweptAt = now
-		for member, h := range g.byMember {
-			if g.behind(g.id, member) {
-				t.release(h)
-			}
-		}
-		if len(g.byMember) == 0 {
-			delete(t.groups, g.id)
-		}
-	}
 }
 
 // shift moves all deadlines by the given number of milliseconds, because the clock was set.
-func (t *heldHeartbeats) shift(ms int64) {
-	t.timers.Shift(ms)
-	t.sweepTimers.Shift(ms)
-	for _, g := range t.groups {
-		g.sweptAt += ms
-	}
-}
+func (t *heldHeartbeats) shift(ms int64) { t.timers.Shift(ms) }
 
-// deadline returns the time at which the next timer or sweep is due. If released heartbeats are not
+// deadline returns the time at which the next timer is due. If released heartbeats are not
 // answered yet, it returns 0.
 func (t *heldHeartbeats) deadline() (int64, bool) {
 	if len(t.released) > 0 {
 		return 0, true
 	}
-	at, ok := t.timers.Next()
-	if s, sweeps := t.sweepTimers.Next(); sweeps && (!ok || s < at) {
-		return s, true
-	}
-	return at, ok
+	return t.timers.Next()
 }
 
 // decideReady processes several released heartbeats of one group together. It stops after a member
@@ -239,7 +185,7 @@ func (t *heldHeartbeats) failAll(err error) {
 		}
 	}
 	for _, g := range t.groups {
-		for _, h := range g.byMember {
+		for _, h := range g {
 			h.unanswered = false
 			h.fail(err)
 		}

@@ -113,12 +113,14 @@ func TestHeldHeartbeatsAreAnsweredWhenSomethingChanges(t *testing.T) {
 	})
 }
 
-// When one member joins a large group, all held heartbeats are answered with few appends.
+// When one member joins a large group, the members whose partitions stay are not disturbed. They reach the new epoch when their
+// heartbeats end, with few appends.
 func TestAJoinToALargeGroupTakesFewAppends(t *testing.T) {
 	const members = 2500
 	synctest.Test(t, func(t *testing.T) {
 		h := newTestCoordinator(nil)
 		h.lead(1)
+		defer h.svc.Close()
 		lines, all := make([]line, members), make([]*consumerClient, members)
 		for i := range all {
 			all[i] = &consumerClient{h: h, id: fmt.Sprint("m", i)}
@@ -150,15 +152,22 @@ func TestAJoinToALargeGroupTakesFewAppends(t *testing.T) {
 		synctest.Wait()
 		h.clock.Advance(1_200)
 		synctest.Wait()
+		if one.send(&line{}); slices.ContainsFunc(all, func(m *consumerClient) bool { return m.last != nil }) {
+			t.Fatal("a member with the same partitions was answered early")
+		}
+		if synctest.Wait(); one.epoch != epoch+1 {
+			t.Fatalf("the new member is in epoch %d", one.epoch)
+		}
+		h.clock.Advance(4_000)
+		synctest.Wait()
 		for _, m := range all {
 			if m.epoch != epoch+1 {
 				t.Fatalf("%s has not heard of it: epoch %d", m.id, m.epoch)
 			}
 		}
-		if n := h.log.Appends(0) + h.log.Appends(1) - before; n > 12 {
+		if n := h.log.Appends(0) + h.log.Appends(1) - before; n > members/maxReleased+12 {
 			t.Fatalf("%d appends", n)
 		}
-		h.svc.Close()
 	})
 }
 

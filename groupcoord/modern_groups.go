@@ -31,7 +31,6 @@ type modernKind interface {
 // modernTable is the part of a pure package's groups that modernGroups needs.
 type modernTable[G any] interface {
 	Get(id string) G
-	IsBehind(group, member string) bool
 	TakeNotifications(func(group, member string))
 	TakeEvents() []modern.LogEvent
 	Deadline() (int64, bool)
@@ -58,13 +57,25 @@ func (k *modernGroups[G]) find(id string) group {
 
 func (k *modernGroups[G]) deadline() (int64, bool) { return k.table.Deadline() }
 
-func (k *modernGroups[G]) releaseNotified(now int64) {
-	k.table.TakeNotifications(func(group, member string) {
-		if member != "" {
-			k.sh.heldHeartbeats.releaseMember(group, member)
-		} else if g := k.find(group); g != nil {
-			k.sh.heldHeartbeats.scheduleSweep(group, g.Members(), k.table.IsBehind, now)
-		}
+func (k *modernGroups[G]) releaseNotified() {
+	k.table.TakeNotifications(k.sh.heldHeartbeats.releaseMember)
+}
+
+// startJob computes an assignment on another goroutine, unless the job is nil. If the shard was loaded again meanwhile,
+// it starts a job of its own.
+func (k *modernGroups[G]) startJob(job *modern.Job, outcome func(modern.Decision) runtime.Outcome) {
+	if job == nil {
+		return
+	}
+	s := k.sh.s
+	s.background.do(func() {
+		job.Compute()
+		s.resume(job.Group, func(sh *shard, now int64) runtime.Outcome {
+			if sh != k.sh {
+				return runtime.Outcome{}
+			}
+			return outcome(job.Finish(sh.context(now)))
+		}, func(error) {})
 	})
 }
 

@@ -224,7 +224,7 @@ func (d *deadline) add(at int64, set bool) {
 // Expire implements runtime.Machine.
 func (s *shard) Expire(now int64) runtime.Outcome {
 	for _, k := range s.kinds {
-		k.releaseNotified(now)
+		k.releaseNotified()
 	}
 	s.heldHeartbeats.releaseDue(now)
 	if len(s.heldHeartbeats.released) > 0 {

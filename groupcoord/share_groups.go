@@ -1,6 +1,7 @@
 package groupcoord
 
 import (
+	"github.com/gregorbroker/gregor/groupcoord/modern"
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
 	"github.com/gregorbroker/gregor/groupcoord/share"
 	"github.com/gregorbroker/gregor/groupcoord/sharestate"
@@ -23,7 +24,11 @@ func newShareGroups(sh *shard) groupKind {
 }
 
 func (k *shareGroups) expire(now int64) runtime.Outcome {
-	return k.outcome(k.Expire(k.sh.context(now)), nil)
+	d := k.Expire(k.sh.context(now))
+	k.startJob(d.Job, func(d modern.Decision) runtime.Outcome {
+		return k.outcome(share.Decision{Decision: d, Regrouped: true}, nil)
+	})
+	return k.outcome(d, nil)
 }
 
 // outcome converts a decision into an Outcome. The callback `then`, if it is not nil, is called after

@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"github.com/gregorbroker/gregor/groupcoord/classic"
+	"github.com/gregorbroker/gregor/groupcoord/modern"
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
 	"github.com/gregorbroker/gregor/groupcoord/sharestate"
 	"github.com/gregorbroker/gregor/groupcoord/streams"
@@ -36,6 +37,7 @@ func (k *streamsGroups) expire(now int64) runtime.Outcome {
 	if d.Measure != nil {
 		k.sh.s.measureChangelogs(d.Measure)
 	}
+	k.startJob(d.Job, func(d modern.Decision) runtime.Outcome { return k.outcome(streams.Decision{Decision: d}, nil) })
 	return k.outcome(d, nil)
 }
 

@@ -76,7 +76,7 @@ func (gs *Groups) JoinClassic(g *Group, j *JoinClassic, ctx modern.DecisionConte
 		return Joined{}, Decision{}, bad
 	}
 	changed := names || pattern != regexUnchanged
-	epoch := c.advance(func() *modern.Set { return g.namesWith(d, &before) }, changed || c.placementChanged(d, &before))
+	epoch := c.advance(func() int64 { return c.hashWith(d, &before) }, changed || c.placementChanged(d, &before))
 	out, bad := c.joinClassic(d, replaced, &before, epoch, changed, reportedBy(sub, ctx.Image))
 	if bad != nil {
 		return Joined{}, Decision{}, bad

@@ -17,12 +17,12 @@ func (g *Group) forgetHash() { g.hashEpoch = 0 }
 
 // advance begins a new group epoch if bump is true, or if the metadata of the subscribed topics has
 // changed. It returns the group epoch, which may be new.
-func (c *change) advance(names func() *modern.Set, bump bool) int32 {
+func (c *change) advance(hashAfter func() int64, bump bool) int32 {
 	g := c.g
 	if !bump && g.hashKnown() {
 		return g.Epoch
 	}
-	hash := c.gs.Subscriptions.Hash(names(), c.ctx.Image)
+	hash := hashAfter()
 	if hash != g.Hash && !bump {
 		c.addReason("the metadata of a subscribed topic changed")
 	}
@@ -48,9 +48,9 @@ func (c *change) beginRebalance(epoch int32) {
 	}
 }
 
-// namesWith returns the topics that the group will subscribe to after the decision. One member is
+// hashWith returns the hash of the topics that the group will subscribe to after the decision. One member is
 // being changed: d contains its new metadata, and `before` contains its old metadata.
-func (g *Group) namesWith(d *draft, before *MemberMetadata) *modern.Set {
+func (c *change) hashWith(d *draft, before *MemberMetadata) int64 {
 	gone := map[*modern.Set]int{}
 	regexes := map[string]int{}
 	if d.old != nil {
@@ -59,7 +59,24 @@ func (g *Group) namesWith(d *draft, before *MemberMetadata) *modern.Set {
 			regexes[r]++
 		}
 	}
-	return g.namesWithout(gone, regexes, d.Topics)
+	return c.hashWithout(gone, regexes, d.Topics)
+}
+
+// hashWithout returns the hash of the result of namesWithout. Most members come and go without changing the group's
+// topics, and must not cost time for each of these.
+func (c *change) hashWithout(gone map[*modern.Set]int, regexes map[string]int, more *modern.Set) int64 {
+	g := c.g
+	unchanged := g.hashKnown() && (g.sets[more] > 0 || more == modern.NoTopics)
+	for s, n := range gone { // the order does not matter
+		unchanged = unchanged && (s == more || s == modern.NoTopics || g.sets[s] > n)
+	}
+	for re, n := range regexes {
+		unchanged = unchanged && g.regexes[re] > n
+	}
+	if unchanged {
+		return g.Hash
+	}
+	return c.gs.Subscriptions.Hash(g.namesWithout(gone, regexes, more), c.ctx.Image)
 }
 
 // namesWithout returns the topics that the group's members subscribe to, and the topics in `more`.

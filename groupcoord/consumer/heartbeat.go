@@ -8,7 +8,6 @@ import (
 	"github.com/gregorbroker/gregor/groupcoord/assignor"
 	"github.com/gregorbroker/gregor/groupcoord/modern"
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
-	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -294,7 +293,7 @@ func (c *change) heartbeat(b *HeartbeatRequest, d *draft) *modern.Refusal {
 		return bad
 	}
 	bump := names || pattern == regexResolved || c.g.needsOwnAssignment || c.placementChanged(d, &before)
-	epoch := c.advance(func() *modern.Set { return c.g.namesWith(d, &before) }, bump)
+	epoch := c.advance(func() int64 { return c.hashWith(d, &before) }, bump)
 	goal := c.retarget(d, &before, epoch)
 	if d.old != nil {
 		d.old.recordReport(b)
@@ -367,7 +366,7 @@ func (c *change) reconcile(d *draft, to goal, changed bool, reported ReportedPar
 		return nil
 	}
 	s := step{
-		group: c.g, from: d.MemberState, subscribed: c.topicIDs(d.Topics, d.regex()),
+		group: c.g, from: d.MemberState, subscription: c.g.subscriptionOf(&d.MemberMetadata),
 		epoch: to.epoch, target: to.assignment, changed: changed, reported: reported, starting: d.starting, image: c.ctx.Image,
 	}
 	next, bad := s.take()
@@ -404,26 +403,6 @@ func (d *draft) mayTake(s *step, next *MemberState, now int64) bool {
 		reports.Gained(d.Assigned.count())
 	}
 	return true
-}
-
-// topicIDs returns the ids of the subscribed topics that exist, in order.
-func (c *change) topicIDs(names *modern.Set, regex string) []ids.TopicID {
-	var out []ids.TopicID
-	add := func(list []string) {
-		for _, name := range list {
-			if t, ok := c.ctx.Image.Topic(name); ok {
-				out = append(out, t.ID)
-			}
-		}
-	}
-	add(names.Names())
-	if regex != "" {
-		if r, ok := c.g.resolved[regex]; ok {
-			add(r.topics.Names())
-		}
-	}
-	slices.SortFunc(out, compareTopics)
-	return slices.Compact(out)
 }
 
 // nothingNew answers an idle heartbeat.

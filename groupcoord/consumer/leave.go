@@ -48,7 +48,7 @@ func (gs *Groups) fence(g *Group, out []*Member, ctx modern.DecisionContext) Dec
 			c.put(regexTombstone(g.ID, re))
 		}
 	}
-	hash := gs.Subscriptions.Hash(g.namesWithout(sets, regexes, modern.NoTopics), ctx.Image)
+	hash := c.hashWithout(sets, regexes, modern.NoTopics)
 	c.put(epochRecord(g.ID, g.Epoch+1, hash))
 	c.gs.CountRebalance()
 	g.History.Begin(g.AssignmentEpoch, g.Epoch+1, "", ctx.Now)

@@ -77,6 +77,7 @@ type machine struct {
 	fail      bool
 	// searches are the running searches. Some may belong to a former coordinator.
 	searches []*TopicMatcher
+	jobs     []*modern.Job
 }
 
 // TestGroupWithRandomOperations: members join, leave, crash, return, change their subscriptions and
@@ -88,6 +89,7 @@ func TestGroupWithRandomOperations(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := &machine{t: t, gs: New(testConfig()), clients: map[string]*client{}, testImage: &testImage{topics: map[string]modern.Topic{}}}
 		m.at = modern.DecisionContext{Now: 1_000_000, Image: m.testImage}
+		m.gs.InlineSize = rapid.SampledFrom([]int{0, 8, 100}).Draw(t, "inline size")
 		for i := range 3 {
 			m.topic(i, int32(rapid.IntRange(1, 4).Draw(t, "partitions")))
 		}
@@ -146,6 +148,8 @@ func (m *machine) step(op int) {
 		m.search()
 	case op < 28:
 		m.pass(int64(rapid.IntRange(1, 5_000).Draw(m.t, "ms")))
+	case op < 36 && len(m.jobs) > 0:
+		m.finishJob()
 	default:
 		if c := m.pick(); c != nil {
 			m.beat(c)
@@ -296,9 +300,23 @@ func (m *machine) search() {
 	m.append(m.gs.MatchingDone(x, m.at))
 }
 
+// finishJob ends the oldest assignment that runs in the background.
+func (m *machine) finishJob() {
+	if len(m.jobs) == 0 {
+		return
+	}
+	job := m.jobs[0]
+	m.jobs = m.jobs[1:]
+	job.Compute()
+	m.append(Decision{Decision: job.Finish(m.at)})
+}
+
 // append writes the records of a decision to the log, unless the test makes appends fail. If a
 // decision may be split, a failed append may still write a part of its records.
 func (m *machine) append(d Decision) bool {
+	if d.Job != nil {
+		m.jobs = append(m.jobs, d.Job)
+	}
 	if d.Match != nil {
 		m.searches = append(m.searches, d.Match)
 	}
@@ -345,8 +363,9 @@ func (m *machine) pass(ms int64) {
 			m.at.Now = max(next, m.at.Now-ms)
 		}
 		m.expire()
-		for len(m.searches) > 0 {
+		for len(m.searches)+len(m.jobs) > 0 {
 			m.search()
+			m.finishJob()
 			m.expire()
 		}
 	}
@@ -381,7 +400,9 @@ func (m *machine) move() {
 	if rapid.Bool().Draw(m.t, "topics") { // while the group has no coordinator
 		m.topic(rapid.IntRange(0, 4).Draw(m.t, "topic"), 1)
 	}
-	m.gs = m.loaded()
+	inlineSize := m.gs.InlineSize
+	m.gs, m.jobs = m.loaded(), nil
+	m.gs.InlineSize = inlineSize
 	m.gs.Loaded(m.at)
 }
 
@@ -413,6 +434,11 @@ func (m *machine) check() {
 	g := m.gs.Get("g")
 	if g == nil {
 		return
+	}
+	for id := range g.targets {
+		if g.Member(id) == nil {
+			m.t.Fatalf("%s has left, but has a target", id)
+		}
 	}
 	n := 0
 	for _, x := range g.List {
@@ -480,6 +506,7 @@ func deref(s *string) string {
 // or replace the coordinator. After this it waits again until the group is stable.
 func (m *machine) settle() {
 	m.fail = false
+	m.pass(1) // ends the work in the background
 	m.pass(5_000)
 	if g := m.gs.Get("g"); g != nil && len(g.List) > 0 && g.Epoch != g.AssignmentEpoch {
 		m.t.Fatalf("nobody assigns:\n%s", picture(m.gs))

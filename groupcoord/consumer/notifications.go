@@ -11,14 +11,3 @@ func (g *Group) notifyReleased(id string) {
 		m.Notify()
 	}
 }
-
-// IsBehind reports whether a heartbeat of the member would be answered with a new epoch or
-// an error.
-func (gs *Groups) IsBehind(group, member string) bool {
-	g := gs.Get(group)
-	if g == nil || g.Member(member) == nil {
-		return true
-	}
-	m := g.Member(member)
-	return m.Epoch < g.AssignmentEpoch && m.Status != MemberUnrevoked
-}

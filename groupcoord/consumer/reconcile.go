@@ -66,15 +66,15 @@ func (c ReportedPartitions) countIn(o Ownership) (n int) {
 
 // step is one step of a member towards its target assignment.
 type step struct {
-	group      *Group
-	from       MemberState
-	subscribed []ids.TopicID // ids of subscribed topics in order
-	epoch      int32         // of the target assignment
-	target     assignor.Assignment
-	changed    bool // the subscription has changed
-	reported   ReportedPartitions
-	starting   bool // the member may be starting partitions that its report lacks
-	image      modern.Image
+	group        *Group
+	from         MemberState
+	subscription subscription
+	epoch        int32 // of the target assignment
+	target       assignor.Assignment
+	changed      bool // the subscription has changed
+	reported     ReportedPartitions
+	starting     bool // the member may be starting partitions that its report lacks
+	image        modern.Image
 }
 
 // mayOwn reports whether the member may own one of the partitions that this step takes from it.
@@ -125,8 +125,8 @@ func (s *step) take() (MemberState, *modern.Refusal) {
 }
 
 func (s *step) subscribes(topic ids.TopicID) bool {
-	_, ok := slices.BinarySearchFunc(s.subscribed, topic, compareTopics)
-	return ok
+	t, exists := s.image.TopicByID(topic)
+	return exists && s.subscription.has(t.Name)
 }
 
 // unsubscribe revokes the partitions of topics that the member no longer subscribes to,

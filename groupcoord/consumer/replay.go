@@ -351,6 +351,9 @@ func (g *Group) setMemberState(m *Member, to MemberState) {
 		m.sentOn = 0
 	}
 	m.MemberState, m.settled = to, false
+	if to.Assigned.equal(old.Assigned) && to.Revoking.equal(old.Revoking) { // as for most members in a new epoch
+		return
+	}
 	disown := func(tp ids.TopicIDPartition) {
 		if p := g.partitions[tp]; p.owner == m {
 			p.owner = nil

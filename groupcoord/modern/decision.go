@@ -28,6 +28,7 @@ type Decision struct {
 	// it causes. No later decision could see that the epoch is missing, so the old target assignment would stay.
 	Together int
 	Events   []LogEvent
+	Job      *Job     // nil, or an assignment that the caller must compute
 	Left     *Member  // the member whose request to leave has caused this decision
 	fired    []*Timer // timers of members that have caused this decision
 }

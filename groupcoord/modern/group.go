@@ -39,6 +39,7 @@ type groupState struct {
 
 	table           *tableState
 	stored          bool // the group is in its table
+	hasJob          bool
 	wakeTimer       Timer
 	fenceLimit      int // members that one decision may fence
 	settings        Settings

@@ -39,10 +39,13 @@ type Table[G anyGroup[M], M anyMember] struct {
 
 // tableState is the part of a Table that its groups and members change.
 type tableState struct {
+	// InlineSize is the sum of members and partitions from which a group assigns in a Job.
+	InlineSize int
+
 	rules         Rules
 	withMembers   map[string]struct{} // changes of topics and settings concern only these groups
 	timers        timer.Queue[deadline]
-	notifications []notification
+	notifications []*Member  // whose next heartbeat will have a new answer
 	events        []LogEvent // caused by replayed records
 	rebalances    uint64
 	members       int
@@ -54,7 +57,7 @@ type tableState struct {
 // NewTable returns a table without groups. It must not be copied after its first use.
 func NewTable[G anyGroup[M], M anyMember](rules Rules) Table[G, M] {
 	return Table[G, M]{
-		tableState:    tableState{rules: rules, withMembers: map[string]struct{}{}, settingsVersion: 1},
+		tableState:    tableState{InlineSize: inlineSize, rules: rules, withMembers: map[string]struct{}{}, settingsVersion: 1},
 		Subscriptions: NewSubscriptions(), byID: map[string]G{},
 	}
 }

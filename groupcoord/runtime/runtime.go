@@ -17,6 +17,8 @@
 // replayed before the operation runs. This is not necessary for operations that commute, such as
 // offset commits of an existing group: they only read the group's members.
 //
+// Operations of one scope keep their order. If the queue is long, the scopes take turns (backlog.go).
+//
 // Records that are not appended are never applied, so nothing has to be undone. An operation without
 // records waits until all records appended before it are committed, because its answer may depend on
 // them.

@@ -59,6 +59,7 @@ type shard[M Machine] struct {
 	batch      openBatch
 	parked     parkedOperations
 	lease      leaseCheck
+	backlog    backlog[M]
 	spareInbox []task[M] // memory of an earlier inbox, to be used again
 }
 
@@ -161,9 +162,7 @@ func (s *shard[M]) run() {
 		now := s.now()
 		s.parked.release(hw, now)
 		s.parked.outboxes.send()
-		for i := range tasks {
-			s.perform(&tasks[i], now)
-		}
+		s.performTurn(tasks, now)
 		s.expire(now)
 		s.flush(now)
 		s.measure()
@@ -188,7 +187,7 @@ func (s *shard[M]) nextWork() (tasks []task[M], hw ids.Offset, ok bool) {
 		s.finish()
 		return nil, 0, false
 	}
-	if len(s.inbox) == 0 && !s.parked.due(s.committed) {
+	if len(s.inbox) == 0 && s.backlog.isEmpty() && !s.parked.due(s.committed) {
 		at, timed := s.nextDeadline()
 		if !timed || at > now {
 			s.setTimer(at, timed, now)
@@ -282,13 +281,17 @@ func (s *shard[M]) split(o Outcome, scope string, now int64) {
 func (s *shard[M]) expire(now int64) {
 	s.parked.timeOut(now)
 	s.checkLease(now)
-	for range 1000 { // the limit ensures that queued tasks also run if the machine always has an expired deadline
+	turn := s.beginTurn()
+	for range 1000 { // a virtual clock does not end the turn
 		at, ok := s.machine.Deadline()
 		if !ok || at > now {
 			return
 		}
 		s.flush(now)
 		s.gather(s.machine.Expire(now), "", now)
+		if turn.isOver() {
+			return
+		}
 	}
 }
 
@@ -376,6 +379,9 @@ func (s *shard[M]) finish() {
 	s.parked.outboxes.send()
 	if wasActive {
 		s.machine.Unloaded()
+	}
+	for !s.backlog.isEmpty() {
+		s.backlog.pop().refuse(ErrNotCoordinator)
 	}
 	for i := range tasks {
 		tasks[i].refuse(ErrNotCoordinator)

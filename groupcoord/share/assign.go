@@ -2,12 +2,10 @@ package share
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/gregorbroker/gregor/groupcoord/assignor"
 	"github.com/gregorbroker/gregor/groupcoord/modern"
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
-	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
 // change collects the changes that one decision makes to a group.
@@ -19,11 +17,12 @@ type change struct {
 	initialize *Initialization
 	events     []modern.LogEvent
 	regrouped  bool
+	job        *modern.Job
 }
 
 func (c *change) decision() Decision {
 	return Decision{
-		Decision:   modern.Decision{Group: c.g.ID, Records: c.out, Events: c.events},
+		Decision:   modern.Decision{Group: c.g.ID, Records: c.out, Events: c.events, Job: c.job},
 		Initialize: c.initialize, requested: c.initialize, Regrouped: c.regrouped,
 	}
 }
@@ -42,6 +41,9 @@ type goal struct {
 // caller must call initializeStates afterwards.
 func (c *change) advance(d *draft, subscribed bool) goal {
 	g := c.g
+	if d != nil && !subscribed && !g.assignsInline() { // the timer of a large group examines its partitions
+		return goal{epoch: g.AssignmentEpoch, groupEpoch: g.Epoch, assignment: g.targets[d.ID]}
+	}
 	g.markAbsent(c.ctx.Now)
 	names := g.subscribedTopics(d, nil)
 	exist := c.existing(names)
@@ -51,17 +53,20 @@ func (c *change) advance(d *draft, subscribed bool) goal {
 		to.groupEpoch++
 		c.beginEpoch(to.groupEpoch, hash)
 	}
-	earliest := g.EarliestAssignment(c.ctx.Now)
-	switch {
-	case to.groupEpoch > g.AssignmentEpoch && c.ctx.Now >= earliest:
-		to.epoch, to.assignment = to.groupEpoch, c.assign(d, to.groupEpoch)
-	case to.groupEpoch > g.AssignmentEpoch:
-		c.g.Wake(earliest)
-		fallthrough
-	default:
-		if d != nil {
-			to.assignment = g.targets[d.ID]
-		}
+	if d != nil {
+		to.assignment = g.targets[d.ID]
+	}
+	switch earliest := g.EarliestAssignment(c.ctx.Now); {
+	case to.groupEpoch <= g.AssignmentEpoch || g.HasJob():
+	case c.ctx.Now < earliest:
+		g.Wake(earliest)
+	case g.assignsInline():
+		a := c.newAssignment(d, to.groupEpoch)
+		a.compute()
+		c.write(a, d)
+		to.epoch, to.assignment = to.groupEpoch, a.targetOf(d)
+	case d == nil && len(c.out) == 0: // otherwise the replay of the epoch wakes the group
+		c.job = c.startJob()
 	}
 	return to
 }
@@ -106,90 +111,19 @@ func (c *change) existing(names *modern.Set) []modern.Topic {
 	return out
 }
 
-// assign computes the target assignments of all members, and writes a record for each target
-// assignment that has changed. If d is not nil, assign uses the new subscription of d and returns the
-// target assignment of d.
-func (c *change) assign(d *draft, epoch int32) assignor.Assignment {
-	members, mine := c.assignees(d)
-	assigned := c.runAssignor(members)
-	changed := 0
-	for i := range members {
-		if old, known := c.g.targets[members[i].ID]; !known || !old.Equal(assigned[i]) {
-			c.out = append(c.out, targetRecord(c.g.ID, members[i].ID, assigned[i]))
-			changed++
-		}
-	}
-	c.out = append(c.out, assignmentRecord(c.g.ID, epoch, c.ctx.Now))
-	c.log("assigned: %d members, %d of them otherwise than before", len(members), changed)
-	c.regrouped = true
-	if d == nil {
-		return nil
-	}
-	return assigned[mine]
-}
-
-// runAssignor calls the assignor that group.share.assignors names.
-func (c *change) runAssignor(members []assignor.Member) []assignor.Assignment {
-	assignable := func(id ids.TopicID) []int32 {
-		t, _ := c.ctx.Image.TopicByID(id)
-		return c.g.states.assignable(t)
-	}
-	c.g.overlap = c.g.wantedOverlap()
-	if c.gs.cfg.RackAware {
-		return assignor.RackAware(members, assignable, c.preferredRack, c.g.overlap)
-	}
-	return assignor.Simple(members, assignable, c.g.overlap)
-}
-
 // restoreOverlap recognizes the targets of a loaded group as wide by their size. The group then needs no new assignment,
 // which would move partitions if another version of the assignor has computed the targets.
 func (c *change) restoreOverlap() {
 	if c.g.wantedOverlap() == assignor.Narrow {
 		return
 	}
-	members, _ := c.assignees(nil)
+	a := c.newAssignment(nil, c.g.Epoch)
+	a.compute()
 	missing := 0
-	for i, wide := range c.runAssignor(members) {
-		missing += wide.Count() - members[i].Owned.Count()
+	for i, wide := range a.targets {
+		missing += wide.Count() - a.members[i].Owned.Count()
 	}
 	c.g.overlap = assignor.Overlap(missing == 0)
-}
-
-// preferredRack returns the first rack among a partition's replicas, or "". If all brokers have racks,
-// this is the rack of the preferred leader. Share groups read only from leaders.
-func (c *change) preferredRack(id ids.TopicID, partition int32) string {
-	t, _ := c.ctx.Image.TopicByID(id)
-	if racks := c.ctx.Image.Racks(t.Name, partition); len(racks) > 0 {
-		return racks[0]
-	}
-	return ""
-}
-
-// assignees returns the members that partitions are assigned to, ordered by id, and the index of d in
-// this list.
-func (c *change) assignees(d *draft) (members []assignor.Member, mine int) {
-	known := map[*modern.Set][]ids.TopicID{}
-	add := func(id string, names *modern.Set, rack *string) {
-		if _, ok := known[names]; !ok {
-			list := []ids.TopicID{}
-			for _, t := range c.existing(names) {
-				list = append(list, t.ID)
-			}
-			known[names] = list
-		}
-		members = append(members, assignor.Member{ID: id, Topics: known[names], Owned: c.g.targets[id], Rack: rack})
-	}
-	for _, m := range c.g.List {
-		if (d == nil || m != d.old) && !m.absent {
-			add(m.ID, m.Topics, m.Rack)
-		}
-	}
-	if d == nil {
-		return members, 0
-	}
-	add(d.ID, d.Topics, d.Rack)
-	slices.SortFunc(members, func(a, b assignor.Member) int { return strings.Compare(a.ID, b.ID) })
-	return members, slices.IndexFunc(members, func(m assignor.Member) bool { return m.ID == d.ID })
 }
 
 // onlySubscribed returns the part of an assignment whose topics exist and are in the set.

@@ -90,12 +90,6 @@ func (gs *Groups) TopicsChanged(names []string, _ bool, ctx modern.DecisionConte
 	}
 }
 
-// IsBehind reports whether a heartbeat of the member would be answered with a new epoch or an error.
-func (gs *Groups) IsBehind(group, member string) bool {
-	g := gs.Get(group)
-	return g == nil || g.Member(member) == nil || g.Member(member).Epoch < g.AssignmentEpoch
-}
-
 // States returns the number of share partitions of all groups.
 func (gs *Groups) States() int { return gs.states }
 

@@ -52,7 +52,7 @@ func (c *change) lend(m *Member, tp ids.TopicIDPartition) bool {
 	if !mayRead || m.Assigned.Has(tp) || slices.Contains(m.lent, tp) {
 		return false
 	}
-	if c.gs.cfg.RackAware && m.Rack != nil && *m.Rack != c.preferredRack(tp.Topic, tp.Partition) {
+	if c.gs.cfg.RackAware && m.Rack != nil && *m.Rack != preferredRack(c.ctx.Image, tp.Topic, tp.Partition) {
 		return false
 	}
 	m.lent = append(m.lent[max(0, len(m.lent)+1-maxLent):], tp)

@@ -64,6 +64,7 @@ type machine struct {
 	// partitions of these initializations.
 	requests []*Initialization
 	asked    map[ids.TopicIDPartition]bool
+	jobs     []*modern.Job
 }
 
 // TestGroupWithRandomOperations: members join, leave, crash and change their subscriptions; topics
@@ -75,6 +76,7 @@ func TestGroupWithRandomOperations(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := &machine{t: t, gs: New(testConfig()), clients: map[string]*client{}, image: &testImage{topics: map[string]modern.Topic{}}, asked: map[ids.TopicIDPartition]bool{}}
 		m.at = modern.DecisionContext{Now: 1_000_000, Image: m.image}
+		m.gs.InlineSize = rapid.SampledFrom([]int{0, 8, 100}).Draw(t, "inline size")
 		m.topic(0, 2)
 		m.topic(1, 3)
 		for range rapid.IntRange(1, 100).Draw(t, "steps") {
@@ -135,6 +137,8 @@ func (m *machine) step(op int) {
 		m.append(d)
 	case op < 32:
 		m.answerRequest()
+	case op < 37 && len(m.jobs) > 0:
+		m.finishJob()
 	default:
 		m.heartbeat(c)
 	}
@@ -174,9 +178,23 @@ func (m *machine) heartbeat(c *client) {
 	}
 }
 
+// finishJob ends the oldest assignment that runs in the background.
+func (m *machine) finishJob() {
+	if len(m.jobs) == 0 {
+		return
+	}
+	job := m.jobs[0]
+	m.jobs = m.jobs[1:]
+	job.Compute()
+	m.append(Decision{Decision: job.Finish(m.at), Regrouped: true})
+}
+
 // append writes the records of a decision to the log and replays them. It returns false if the records
 // could not be written.
 func (m *machine) append(d Decision) bool {
+	if d.Job != nil {
+		m.jobs = append(m.jobs, d.Job)
+	}
 	if m.fail && len(d.Records) > 0 {
 		m.gs.Failed(d, m.at.Now)
 		return false
@@ -237,7 +255,9 @@ func (m *machine) expire() {
 
 // move replaces the coordinator by a new one, which loads the log.
 func (m *machine) move() {
-	m.gs = m.load()
+	inlineSize := m.gs.InlineSize
+	m.gs, m.jobs = m.load(), nil
+	m.gs.InlineSize = inlineSize
 	m.requests, m.asked = nil, map[ids.TopicIDPartition]bool{}
 	m.gs.Loaded(m.at)
 }
@@ -285,6 +305,7 @@ func (m *machine) settle() {
 		for len(m.requests) > 0 {
 			m.answerRequest()
 		}
+		m.finishJob()
 		m.expire()
 		for _, id := range slices.Sorted(maps.Keys(m.clients)) {
 			m.heartbeat(m.clients[id])

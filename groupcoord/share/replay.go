@@ -100,6 +100,7 @@ func (w *recordReplay) assignmentEpoch(v *records.ShareGroupTargetAssignmentMeta
 	if !w.loading {
 		w.g.NotifyAll()
 	}
+	w.wakeGroup() // the group may have changed while a job computed the assignment
 }
 
 func (w *recordReplay) target(id string, v *records.ShareGroupTargetAssignmentMemberValue) {
@@ -112,6 +113,9 @@ func (w *recordReplay) target(id string, v *records.ShareGroupTargetAssignmentMe
 		out = append(out, assignor.TopicPartitions{Topic: t.TopicID, Partitions: t.Partitions})
 	}
 	w.g.targets[id] = inOrder(out)
+	if m := w.g.Member(id); m != nil && !w.loading {
+		m.Notify()
+	}
 }
 
 // inOrder sorts an assignment that another broker may have written, and removes topics without

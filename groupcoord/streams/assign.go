@@ -6,39 +6,94 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/gregorbroker/gregor/groupcoord/modern"
 	"github.com/gregorbroker/gregor/groupcoord/streams/sticky"
 )
+
+// assignment is one run of the assignor. Its input is a snapshot, so compute may run on another goroutine.
+type assignment struct {
+	epoch  int32
+	layout *layout
+	input  sticky.Group
+
+	targets []holdings // by member
+}
 
 // assign computes the targets of all members, and writes those that have changed. While the topics are
 // not ready, all targets are empty.
 func (c *change) assign() {
-	g, l := c.g, c.currentLayout()
 	c.members = c.assignees()
-	in := sticky.Group{Standbys: int(g.ownSettings().Standbys), Members: make([]sticky.Member, len(c.members))}
-	index := make(map[string]int32, len(l.Subtopologies))
-	for i, s := range l.Subtopologies {
-		index[s.ID] = int32(i)
-		in.Subtopologies = append(in.Subtopologies, sticky.Subtopology{Tasks: s.Tasks, Stateful: s.Stateful})
-	}
-	for i, m := range c.members {
-		in.Members[i] = c.assignee(m, index)
-	}
+	a := c.newAssignment(c.members)
+	a.compute()
 	c.targets = make(map[string]holdings, len(c.members))
-	changed := 0
-	for i, a := range sticky.Assign(in) {
-		m, target := c.members[i], l.holdingsOf(a)
-		c.targets[m.ID] = target
-		if old, known := c.lastTarget(m); !known || !old.sameRoles(target) {
-			c.out = append(c.out, targetRecord(g.ID, m.ID, target))
+	for i, m := range c.members {
+		c.targets[m.ID] = a.targets[i]
+	}
+	c.write(a, c.members)
+}
+
+func (c *change) assignsInline() bool {
+	return c.g.AssignsInline(func(int) (tasks int) {
+		for _, s := range c.currentLayout().Subtopologies {
+			tasks += int(s.Tasks)
+		}
+		return tasks
+	})
+}
+
+func (c *change) startJob() *modern.Job {
+	gs, g := c.gs, c.g
+	a := c.newAssignment(g.List)
+	members := slices.Clone(g.List)
+	return g.StartJob(a.compute, func(ctx modern.DecisionContext) modern.Decision {
+		for i, m := range members {
+			id, _ := g.Successor(m.ID, m.metadata.InstanceID)
+			members[i] = g.Member(id)
+		}
+		c := &change{gs: gs, g: g, ctx: ctx, epoch: a.epoch}
+		c.write(a, members)
+		return c.decision().Decision
+	})
+}
+
+func (c *change) newAssignment(members []*Member) *assignment {
+	a := &assignment{epoch: c.epoch, layout: c.currentLayout()}
+	a.input = sticky.Group{Standbys: int(c.g.ownSettings().Standbys), Members: make([]sticky.Member, len(members))}
+	index := make(map[string]int32, len(a.layout.Subtopologies))
+	for i, s := range a.layout.Subtopologies {
+		index[s.ID] = int32(i)
+		a.input.Subtopologies = append(a.input.Subtopologies, sticky.Subtopology{Tasks: s.Tasks, Stateful: s.Stateful})
+	}
+	for i, m := range members {
+		a.input.Members[i] = c.assignee(m, index)
+	}
+	return a
+}
+
+func (a *assignment) compute() {
+	for _, tasks := range sticky.Assign(a.input) {
+		a.targets = append(a.targets, a.layout.holdingsOf(tasks))
+	}
+}
+
+// write adds the targets that have changed. The members are in the order of the snapshot, and nil if they have left.
+func (c *change) write(a *assignment, members []*Member) {
+	g, changed := c.g, 0
+	for i, m := range members {
+		if m == nil {
+			continue
+		}
+		if old, known := c.lastTarget(m); !known || !old.sameRoles(a.targets[i]) {
+			c.out = append(c.out, targetRecord(g.ID, m.ID, a.targets[i]))
 			changed++
 		}
 	}
-	c.assignmentEpoch = c.epoch
-	c.out = append(c.out, assignmentRecord(g.ID, c.epoch, c.ctx.Now))
-	if l.Status != nil {
-		c.log("is not ready: " + l.Status.Detail)
+	c.assignmentEpoch = a.epoch
+	c.out = append(c.out, assignmentRecord(g.ID, a.epoch, c.ctx.Now))
+	if a.layout.Status != nil {
+		c.log("is not ready: " + a.layout.Status.Detail)
 	} else {
-		c.log(fmt.Sprintf("has a new assignment: %d of %d targets have changed", changed, len(c.members)))
+		c.log(fmt.Sprintf("has a new assignment: %d of %d targets have changed", changed, len(members)))
 	}
 }
 

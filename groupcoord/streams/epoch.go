@@ -18,7 +18,8 @@ type change struct {
 	out      []runtime.Record
 	events   []modern.LogEvent
 	reasons  []string // for a new group epoch
-	together int      // see modern.Decision.Together
+	job      *modern.Job
+	together int // see modern.Decision.Together
 
 	// These fields are nil unless a heartbeat has caused the decision.
 	draft    *Member // the sender, with the changes of the decision
@@ -43,7 +44,7 @@ func (c *change) log(text string) {
 }
 
 func (c *change) decision() Decision {
-	d := modern.Decision{Group: c.g.ID, Records: c.out, Events: c.events, Split: true, Together: c.together}
+	d := modern.Decision{Group: c.g.ID, Records: c.out, Events: c.events, Split: true, Together: c.together, Job: c.job}
 	return Decision{Decision: d}
 }
 
@@ -95,14 +96,15 @@ func (c *change) advance() {
 		}
 		c.beginEpoch(v)
 	}
-	if c.epoch <= g.AssignmentEpoch || c.delayed {
-		return
-	}
-	if at := g.EarliestAssignment(c.ctx.Now); c.ctx.Now < at {
+	switch at := g.EarliestAssignment(c.ctx.Now); {
+	case c.epoch <= g.AssignmentEpoch || c.delayed || g.HasJob():
+	case c.ctx.Now < at:
 		g.Wake(at)
-		return
+	case c.assignsInline():
+		c.assign()
+	case c.draft == nil && len(c.out) == 0: // otherwise the replay of the epoch wakes the group
+		c.job = c.startJob()
 	}
-	c.assign()
 }
 
 // beginEpoch writes the group's metadata with the next epoch.

@@ -79,17 +79,6 @@ func (gs *Groups) TopicsChanged(names []string, _ bool, ctx modern.DecisionConte
 	}
 }
 
-// IsBehind reports whether a heartbeat of the member would be answered with a new epoch, a new status or
-// an error.
-func (gs *Groups) IsBehind(group, member string) bool {
-	g := gs.Get(group)
-	if g == nil || g.Member(member) == nil || g.shutdownBy != "" || g.metadata.ValidatedTopologyEpoch == notValidated {
-		return true
-	}
-	m := g.Member(member)
-	return m.epoch < g.AssignmentEpoch && m.status != unrevoked
-}
-
 // Warmups returns the number of tasks that warm up now.
 func (gs *Groups) Warmups() int {
 	n := 0

@@ -30,6 +30,7 @@ func simulate(t *testing.T, rng *rand.Rand) {
 	s := &simulation{world: newWorld(t, 1+rng.Int32N(5), 1+rng.Int32N(9)), rng: rng}
 	s.settings.Standbys, s.settings.Warmups = rng.Int32N(3), rng.Int32N(4)
 	s.settings.InitialDelay, s.settings.AssignmentInterval = 1000*rng.Int32N(2), []int32{-1, 0, 1000}[rng.IntN(3)]
+	s.gs.InlineSize = []int{0, 10, 100}[rng.IntN(3)]
 	s.refuse = func() bool { return rng.IntN(25) == 0 }
 	for range 300 {
 		s.step()
@@ -72,7 +73,7 @@ func (s *simulation) step() {
 	case n < 7:
 		s.stop(i)
 	case n < 9:
-		s.gs = s.load(s.log)
+		s.gs, s.jobs = s.load(s.log), nil
 	case n < 10:
 		s.topics["plain"]++
 		s.gs.TopicsChanged([]string{"plain"}, false, s.ctx())

@@ -32,6 +32,7 @@ func (image) Version() int64               { return 1 }
 
 // world is the group "g" with its log, its clock and its topics. Subtopology 0 is stateless, and 1 is stateful.
 type world struct {
+	jobs     []*modern.Job
 	t        testing.TB
 	gs       *Groups
 	now      int64
@@ -60,6 +61,9 @@ func (w *world) group() *Group { return w.gs.Get("g") }
 
 func (w *world) load(log []runtime.Record) *Groups {
 	gs := New(Config{MaxSize: math.MaxInt32, RebalanceInterval: 500, Descriptions: true, Settings: func(string) Settings { return w.settings }})
+	if w.gs != nil {
+		gs.InlineSize = w.gs.InlineSize
+	}
 	w.replay(gs, log, true)
 	gs.Loaded(w.ctx())
 	return gs
@@ -93,6 +97,9 @@ func (w *world) compacted() (out []runtime.Record) {
 
 // apply appends a decision, and reports whether that has succeeded.
 func (w *world) apply(d Decision) bool {
+	if d.Job != nil {
+		w.jobs = append(w.jobs, d.Job)
+	}
 	for _, e := range d.Events {
 		w.events = append(w.events, e.Text)
 	}
@@ -117,9 +124,15 @@ func (w *world) apply(d Decision) bool {
 	return true
 }
 
-// pass advances the clock and runs the timers.
+// pass advances the clock, ends the assignments that earlier calls have begun, and runs the timers.
 func (w *world) pass(ms int64) {
 	w.now += ms
+	jobs := w.jobs
+	w.jobs = nil
+	for _, job := range jobs {
+		job.Compute()
+		w.apply(Decision{Decision: job.Finish(w.ctx())})
+	}
 	for range 10_000 {
 		if at, ok := w.gs.Deadline(); !ok || at > w.now {
 			return

@@ -35,7 +35,7 @@ var coordinatorsKeys = []row{
 	{"group.coordinator.append.linger.ms", Int, "-1", atLeast(-1), Medium, ReadOnly, 0,
 		"Time, in ms, for which the group coordinator may gather writes; -1 adapts to the load; gregor writes the records of all queued requests together and waits for no others."},
 	{"group.coordinator.background.threads", Int, "2", atLeast(1), High, ReadOnly, acts,
-		"Number of groups whose regular expressions are matched against the topics at the same time, beside the coordinator's other work."},
+		"Number of large assignments and matches of regular expressions that run at the same time, beside the coordinator's other work."},
 	{"group.coordinator.cached.buffer.max.bytes", Int, "1048588", atLeast(524288), Medium, ClusterWide, 0,
 		"Largest write buffer that the group coordinator keeps for reuse; gregor chooses the size of its buffers itself."},
 	{"group.coordinator.rebalance.protocols", List, "classic,consumer,streams", listOf(false, "consumer", "classic", "share", "streams"), Medium, ReadOnly, acts,

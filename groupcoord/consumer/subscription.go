@@ -1,0 +1,56 @@
+package consumer
+
+import (
+	"slices"
+
+	"github.com/gregorbroker/gregor/groupcoord/modern"
+	"github.com/gregorbroker/gregor/protocol/ids"
+)
+
+// subscription has the topics that a member names, and those that its regular expression has matched. It is immutable, and
+// usually equal for all members of a group.
+type subscription struct{ named, matched *modern.Set }
+
+func (g *Group) subscriptionOf(m *MemberMetadata) subscription {
+	if r, ok := g.resolved[m.regex()]; ok {
+		return subscription{m.Topics, r.topics}
+	}
+	return subscription{m.Topics, modern.NoTopics}
+}
+
+func (s subscription) has(topic string) bool { return s.named.Has(topic) || s.matched.Has(topic) }
+
+// topicIDs returns the ids of the topics that exist, in order.
+func (s subscription) topicIDs(image modern.Image) []ids.TopicID {
+	var out []ids.TopicID
+	for _, name := range slices.Concat(s.named.Names(), s.matched.Names()) {
+		if t, ok := image.Topic(name); ok {
+			out = append(out, t.ID)
+		}
+	}
+	slices.SortFunc(out, compareTopics)
+	return slices.Compact(out)
+}
+
+// countPartitions returns about the number of partitions that the group reads, with those of a member that joins. It stops
+// at the limit. A topic that does not exist counts as one partition, and one in several subscriptions may count twice.
+func (c *change) countPartitions(d *draft, limit int) (n int) {
+	count := func(names []string) {
+		for i := 0; i < len(names) && n < limit; i++ {
+			t, _ := c.ctx.Image.Topic(names[i])
+			n += max(int(t.Partitions), 1)
+		}
+	}
+	if d != nil && c.g.sets[d.Topics] == 0 {
+		count(d.Topics.Names())
+	}
+	for name := range c.g.names { // the order does not matter for the comparison with the limit
+		if count([]string{name}); n >= limit {
+			break
+		}
+	}
+	for _, r := range c.g.resolved {
+		count(r.topics.Names())
+	}
+	return n
+}
