@@ -235,3 +235,37 @@ func BenchmarkUniformWithRacks(b *testing.B) {
 		})
 	}
 }
+
+// A member that leaves or joins must move its own 25 partitions. With topics that are smaller than a zone, almost no others move.
+func TestRollingDeploymentWithRacksMovesFewPartitions(t *testing.T) {
+	const members, topics, partitions, replaced = 120, 300, 10, 20
+	racks := []string{"a", "b", "c", "a"}
+	g := divided(members, topics, partitions, true)
+	g.Racks = func(x ids.TopicID, p int32) []string { return racks[(int(x[15])+int(p))%3:][:2] }
+	for m := range g.Members {
+		g.Members[m].Rack = &racks[m%3]
+	}
+	assign := func() (moved int) {
+		for m, a := range Uniform(g) {
+			eachPartition(a, func(tp ids.TopicIDPartition) {
+				if !g.Members[m].Owned.Has(tp) {
+					moved++
+				}
+			})
+			g.Members[m].Owned = a
+		}
+		return moved
+	}
+	assign()
+	moved := 0
+	for i := range replaced {
+		old := g.Members[0]
+		g.Members = g.Members[1:]
+		moved += assign()
+		g.Members = append(g.Members, Member{ID: fmt.Sprint("new", 100+i), Topics: old.Topics, Rack: old.Rack})
+		moved += assign()
+	}
+	if needed := 2 * replaced * topics * partitions / members; moved*100 > needed*105 {
+		t.Errorf("%d partitions have moved instead of %d", moved, needed)
+	}
+}

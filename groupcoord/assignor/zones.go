@@ -1,7 +1,6 @@
 package assignor
 
 import (
-	"cmp"
 	"encoding/binary"
 	"slices"
 
@@ -19,6 +18,9 @@ import (
 //
 // A class contains the partitions of a topic that are local in the same zones, and were in the same zone before. It has
 // edges to these zones, and reaches all others through its topic's node.
+//
+// A topic is small if even the smallest zone has a member for each of its partitions. No division can make such a topic
+// uneven, so all small topics count as one. A group with thousands of topics therefore has a network of a few nodes.
 
 // The costs of one partition. Each outweighs the sum of the lower ones along any path.
 const (
@@ -36,20 +38,28 @@ type zoning struct {
 	zoneOfRack map[string]int32
 	zoneOf     []int32 // by member
 	load       []int32 // by member: its previous partitions that have not left the zone
-	topicLoad  []int32 // like load, for the current topic
+	topicLoad  []int32 // like load, for the current topic; 0 for small topics
+	left       []int32 // by topic: the partitions that were chosen to leave their zones
+
+	// These lists have an entry for each partition of the pool, in its order.
+	topicOf []int32
+	owners  []int32 // the previous owner, or none
+	result  []int32 // the new zone
 }
 
-// topicRoutes is the part of the network for one topic.
+// topicRoutes is the part of the network for one topic, or for all small topics.
 type topicRoutes struct {
-	owners  []int32 // by partition: the previous owner, or none
-	classes []class
-	remote  []route // from the topic's node
+	areSmall bool
+	size     int32 // partitions
+	classes  []class
+	byKey    map[string]int // indexes into classes
+	remote   []route        // from the topic's node
 }
 
 type class struct {
 	previous   int32   // a zone, or none
 	local      []int32 // zones, in order
-	partitions []int32 // indexes
+	partitions []int32 // indexes into zoning.owners
 	routes     []route // the route to the previous zone comes first
 }
 
@@ -68,19 +78,24 @@ func (pl *plan) splitByZone(p *pool, racks func(ids.TopicID, int32) []string) []
 	if len(z.zones) == 1 {
 		return []*pool{p}
 	}
-	z.load = make([]int32, len(p.members))
-	z.topicLoad = make([]int32, len(p.members))
+	z.load, z.topicLoad = make([]int32, len(p.members)), make([]int32, len(p.members))
+	z.left = make([]int32, len(p.topics))
 	totals := z.addEvenParts(p.size(), slices.Repeat([]int32{sink}, len(z.zones)))
-	topics := make([]topicRoutes, len(p.topics))
-	for t, claims := range pl.claims(p) {
-		topics[t] = z.classify(p.topics[t], claims)
-		z.connect(&topics[t], totals)
+	topics := z.classifyAll(pl.claims(p))
+	for _, t := range topics {
+		z.connect(t, totals)
 	}
 	z.solve()
-	for t, topic := range p.topics {
-		for i, zone := range z.follow(&topics[t]) {
-			z.zones[zone].add(topic.Topic, topic.Partitions[i])
+	z.result = make([]int32, len(z.owners))
+	for _, t := range topics {
+		z.follow(t)
+	}
+	zones := z.result
+	for _, topic := range p.topics {
+		for i, number := range topic.Partitions {
+			z.zones[zones[i]].add(topic.Topic, number)
 		}
+		zones = zones[len(topic.Partitions):]
 	}
 	return z.zones
 }
@@ -142,22 +157,39 @@ func (z *zoning) addEvenParts(partitions int, next []int32) []int32 {
 	return nodes
 }
 
-func (z *zoning) classify(topic TopicPartitions, claims []claim) topicRoutes {
-	t := topicRoutes{owners: slices.Repeat([]int32{none}, len(topic.Partitions))}
-	for _, c := range claims {
-		t.owners[c.partition] = c.member
+// classifyAll returns the classes of each topic. Those of the small topics come last.
+func (z *zoning) classifyAll(claims [][]claim) (topics []*topicRoutes) {
+	smallest := slices.MinFunc(z.zones, func(a, b *pool) int { return len(a.members) - len(b.members) })
+	small := &topicRoutes{areSmall: true, byKey: map[string]int{}}
+	z.owners = slices.Repeat([]int32{none}, z.pool.size())
+	z.topicOf = make([]int32, 0, len(z.owners))
+	for i, topic := range z.pool.topics {
+		t := small
+		if len(topic.Partitions) > len(smallest.members) {
+			t = &topicRoutes{byKey: map[string]int{}}
+			topics = append(topics, t)
+		}
+		for _, c := range claims[i] {
+			z.owners[len(z.topicOf)+int(c.partition)] = c.member
+		}
+		z.classify(t, int32(i))
 	}
-	known := map[string]int{}
-	var key []byte
-	var local []int32
-	for i, owner := range t.owners {
-		previous := int32(none)
-		if owner != none {
+	return append(topics, small)
+}
+
+// classify adds the partitions of the pool's next topic to the classes of t.
+func (z *zoning) classify(t *topicRoutes, index int32) {
+	topic := z.pool.topics[index]
+	key, local := make([]byte, 0, 16), make([]int32, 0, 8)
+	for _, number := range topic.Partitions {
+		partition, previous := int32(len(z.topicOf)), int32(none)
+		z.topicOf = append(z.topicOf, index)
+		if owner := z.owners[partition]; owner != none {
 			previous = z.zoneOf[owner]
 			z.load[owner]++
 		}
 		local = local[:0]
-		for _, rack := range z.racks(topic.Topic, topic.Partitions[i]) {
+		for _, rack := range z.racks(topic.Topic, number) {
 			if zone, hasMembers := z.zoneOfRack[rack]; hasMembers {
 				local = append(local, zone)
 			}
@@ -168,21 +200,23 @@ func (z *zoning) classify(topic TopicPartitions, claims []claim) topicRoutes {
 		for _, zone := range local {
 			key = binary.AppendVarint(key, int64(zone))
 		}
-		at, exists := known[string(key)]
+		at, exists := t.byKey[string(key)]
 		if !exists {
 			at = len(t.classes)
-			known[string(key)] = at
+			t.byKey[string(key)] = at
 			t.classes = append(t.classes, class{previous: previous, local: slices.Clone(local)})
 		}
-		t.classes[at].partitions = append(t.classes[at].partitions, int32(i))
+		t.classes[at].partitions = append(t.classes[at].partitions, partition)
 	}
-	return t
+	t.size += int32(len(topic.Partitions))
 }
 
 // connect adds a topic to the network. totals contains the node of each zone.
 func (z *zoning) connect(t *topicRoutes, totals []int32) {
-	all := int32(len(t.owners))
-	parts := z.addEvenParts(len(t.owners), totals)
+	all, parts := t.size, totals
+	if !t.areSmall {
+		parts = z.addEvenParts(int(all), totals)
+	}
 	addRoute := func(from, zone int32, cost int64) route { return route{z.addEdge(from, parts[zone], all, cost), zone} }
 	topicNode := z.addNode()
 	for zone := range int32(len(parts)) {
@@ -207,59 +241,87 @@ func (z *zoning) connect(t *topicRoutes, totals []int32) {
 	}
 }
 
-// follow returns the zone to which the flow takes each partition of a topic.
-func (z *zoning) follow(t *topicRoutes) []int32 {
-	zones := make([]int32, len(t.owners))
+// follow stores the zone to which the flow takes each partition of a topic.
+func (z *zoning) follow(t *topicRoutes) {
 	send := func(partitions []int32, routes []route) (rest []int32) {
 		for _, r := range routes {
 			n := z.flow(r.edge)
 			for _, p := range partitions[:n] {
-				zones[p] = r.zone
+				z.result[p] = r.zone
 			}
 			partitions = partitions[n:]
 		}
 		return partitions
 	}
-	owners := slices.DeleteFunc(slices.Clone(t.owners), func(m int32) bool { return m == none })
-	for _, m := range owners {
-		z.topicLoad[m]++
+	eachOwner := func(f func(member int32)) {
+		for _, c := range t.classes {
+			for _, p := range c.partitions {
+				if c.previous != none && !t.areSmall {
+					f(z.owners[p])
+				}
+			}
+		}
 	}
+	eachOwner(func(m int32) { z.topicLoad[m]++ })
 	var remote []int32
 	for _, c := range t.classes {
 		if c.previous != none {
-			z.putLeavingLast(c.partitions, int(z.flow(c.routes[0].edge)), t.owners)
+			z.putLeavingLast(c.partitions, int(z.flow(c.routes[0].edge)), t.areSmall)
 		}
 		remote = append(remote, send(c.partitions, c.routes)...)
 	}
 	send(remote, t.remote)
-	for _, m := range owners {
-		z.topicLoad[m] = 0
-	}
-	return zones
+	eachOwner(func(m int32) { z.topicLoad[m] = 0 })
 }
 
 // putLeavingLast orders the partitions of a class, of which the first `staying` remain in their zone. The others are taken
-// from the most loaded owners, so that few partitions must also move within the zone.
-func (z *zoning) putLeavingLast(partitions []int32, staying int, owners []int32) {
+// from the most loaded owners, and from different topics, so that few partitions must also move within a zone.
+func (z *zoning) putLeavingLast(partitions []int32, staying int, areSmall bool) {
 	if staying == len(partitions) {
 		return
 	}
-	type candidate struct{ topicLoad, load, partition int32 }
-	list := make([]candidate, len(partitions))
-	for i, p := range partitions {
-		m := owners[p]
-		list[i] = candidate{z.topicLoad[m], z.load[m], p}
-		z.topicLoad[m]--
-		z.load[m]--
+	owned := map[int32][]int32{}
+	var owners loads // the most loaded comes first
+	for _, p := range partitions {
+		m := z.owners[p]
+		if owned[m] == nil {
+			owners.push(loaded{-z.topicLoad[m], -z.load[m], m})
+		}
+		owned[m] = append(owned[m], p)
 	}
-	slices.SortFunc(list, func(a, b candidate) int {
-		return int(cmp.Or(a.topicLoad-b.topicLoad, a.load-b.load, a.partition-b.partition))
-	})
-	for i, c := range list {
-		partitions[i] = c.partition
-		if i < staying {
-			z.topicLoad[owners[c.partition]]++
-			z.load[owners[c.partition]]++
+	var leaving []int32
+	for len(leaving) < len(partitions)-staying {
+		m := owners.pop().member
+		list := owned[m]
+		i := len(list) - 1
+		if areSmall {
+			i = z.leastLeftTopic(list)
+		} else {
+			z.topicLoad[m]--
+		}
+		z.load[m]--
+		z.left[z.topicOf[list[i]]]++
+		leaving = append(leaving, list[i])
+		list[i] = list[len(list)-1]
+		if owned[m] = list[:len(list)-1]; len(list) > 1 {
+			owners.push(loaded{-z.topicLoad[m], -z.load[m], m})
 		}
 	}
+	for _, o := range owners {
+		partitions = partitions[copy(partitions, owned[o.member]):]
+	}
+	copy(partitions, leaving)
+}
+
+// leastLeftTopic returns the index of a partition whose topic has lost few partitions to other zones. It examines only
+// the end of a long list.
+func (z *zoning) leastLeftTopic(partitions []int32) int {
+	const examined = 64
+	best := len(partitions) - 1
+	for i := best - 1; i >= max(len(partitions)-examined, 0); i-- {
+		if z.left[z.topicOf[partitions[i]]] < z.left[z.topicOf[partitions[best]]] {
+			best = i
+		}
+	}
+	return best
 }
