@@ -60,11 +60,13 @@ func (b *Broker) InSync(img *image.Image) error {
 		return fmt.Errorf("the log directory %s does not answer", dir)
 	}
 	own := b.replicas.Impairments.Own()
-	if own.IsSlow() { // this is why its replicas are not in sync
-		return impairedError(own)
-	}
+	// Slowness alone blocks no restart: a slow broker in all ISRs can take over from the next node.
 	if n, first := outOfSync(img, b.o.ID); n > 0 {
-		return fmt.Errorf("%d replicas of this broker are not in sync, among them %v", n, first)
+		err := fmt.Errorf("%d replicas of this broker are not in sync, among them %v", n, first)
+		if own.IsSlow() {
+			return fmt.Errorf("%w; %w", err, impairedError(own))
+		}
+		return err
 	}
 	switch reached, awaited := b.lifecycle.Reached(); {
 	case reached || img.Cluster.Brokers() == 1:
