@@ -142,7 +142,9 @@ type Finding struct {
 
 	at           *location // may be nil; a pointer, because findings are keys of maps
 	isSlowBroker bool      // the broker stalls or is slow, and does not only lack links
-	timedOutAt   string    // the address that has not answered this client in time, or ""
+	// answersInTime is set if an impaired broker only has a slow disk or process, and so hinders no check.
+	answersInTime bool
+	timedOutAt    string // the address that has not answered this client in time, or ""
 }
 
 func (f Finding) String() string {
@@ -186,6 +188,12 @@ func (r *Report) IsComplete() bool { return len(r.Forbidden)+len(r.Skipped)+len(
 // has reports whether a finding has one of the states.
 func (r *Report) has(states ...State) bool {
 	return slices.ContainsFunc(r.Findings, func(f Finding) bool { return slices.Contains(states, f.State) })
+}
+
+// hasUnreliableBroker reports whether an impaired broker may fail to answer. A broker with an older disk is slow for
+// good, so it must not turn checks off.
+func (r *Report) hasUnreliableBroker() bool {
+	return slices.ContainsFunc(r.Findings, func(f Finding) bool { return f.State == BrokerImpaired && !f.answersInTime })
 }
 
 // isPartlyDown reports whether a finding explains why healthy clients wait, or repeat their requests.

@@ -21,7 +21,7 @@ const groupsPerRequest = 2000
 // groupOffsets is a check that compares the committed offsets with the logs. It sends a few of Kafka's own requests to
 // each broker, however many groups there are. It must follow groupProgress.
 func (e *examination) groupOffsets(ctx context.Context) {
-	if e.has(NoController, DiskFailed, BrokerImpaired) {
+	if e.has(NoController, DiskFailed) || e.hasUnreliableBroker() {
 		e.skip(offsetsCheck, "some leaders may not answer")
 		return
 	}

@@ -37,7 +37,8 @@ func (r nodeChecks) impaired(ctx context.Context, brokers []*visit, known []exte
 		named[i.Broker] = true
 		r.addAt(BrokerImpaired, atNode("broker", i.Broker), i.Problem(), i.Cure())
 		if i.Stalls || i.IsSlow() {
-			r.markSlowBroker(int32(i.Broker))
+			_, isAvoided := extensions.ImpairmentOf(known, i.Broker)
+			r.markSlowBroker(int32(i.Broker), i.IsOnlySlow() && i.Slow.Part != extensions.SlowLink && !isAvoided)
 		}
 		if i.LacksLinks() {
 			r.setSubject(int32(i.Broker))
@@ -65,9 +66,9 @@ func (v *visit) impairments(ctx context.Context) ([]extensions.Impairment, error
 }
 
 // markSlowBroker makes the last finding the cause of those that blame its broker, and of the timeouts at its address.
-func (r *Report) markSlowBroker(id int32) {
+func (r *Report) markSlowBroker(id int32, answersInTime bool) {
 	cause := &r.Findings[len(r.Findings)-1]
-	cause.isSlowBroker = true
+	cause.isSlowBroker, cause.answersInTime = true, answersInTime
 	r.Nodes[*cause] = []int32{id}
 	for _, f := range r.Findings {
 		if slices.ContainsFunc(r.members, func(m member) bool { return m.id == id && m.address == f.timedOutAt }) {
@@ -76,7 +77,8 @@ func (r *Report) markSlowBroker(id int32) {
 	}
 }
 
-// slowByProbes applies the controller's rule. It also finds the slow brokers that the controller only reports.
+// slowByProbes applies the controller's rule. It also finds the slow brokers that an earlier release or Apache Kafka
+// does not name as the active controller.
 func (r nodeChecks) slowByProbes() (found []extensions.Impairment) {
 	var all []*extensions.Probes
 	for _, n := range r.nodes {

@@ -80,7 +80,8 @@ func (e *examination) rackLosses(ctx context.Context) {
 			e.note(risk.Where(), risk.Problem, risk.Fix)
 		}
 	}
-	if isComplete && !e.has(NoLeader, UnderMinISR, AdvertisedAddress, BrokerImpaired, DiskFull, NodeUnreachable, NodeRefused) {
+	hasOutage := e.has(NoLeader, UnderMinISR, AdvertisedAddress, DiskFull, NodeUnreachable, NodeRefused)
+	if isComplete && !hasOutage && !e.hasUnreliableBroker() {
 		e.Survival = human.Text(verdict.Summary())
 		if e.Survival != "" && len(early) > 0 {
 			e.Survival += human.Text(" This leaves out " + strings.Join(early, " and ") + ": see the notes.")
