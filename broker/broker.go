@@ -206,7 +206,7 @@ func (b *Broker) newHandler(topics *forward.TopicCreator, producerIDs *forward.P
 			RackAware: v.String(prop.ReplicaSelectorClass) == configs.RackAwareSelector, WaitingBytes: 2 * o.SessionBytes},
 		ProducerIDs: producerIDs, Transactions: b.txns,
 		Cluster: &api.Cluster{ID: o.ClusterID, Image: b.Image, AsServed: b.replicas.AsServed, KRaftVersion: o.KRaftVersion, OtherHistory: o.OtherHistory,
-			Impaired: b.replicas.Impairments.All, HasLease: b.replicas.HasLease, FormerMirrorSource: b.replicas.FormerMirrorSource},
+			Impaired: b.replicas.Impairments.Findings, HasLease: b.replicas.HasLease, FormerMirrorSource: b.replicas.FormerMirrorSource},
 		Config: b.config, CheckConfig: o.CheckConfig, Forward: o.Links.Requests,
 		Topics: topics, InternalTopics: forward.NewInternalTopics(o.Links.Topics, o.Logger.Named(GroupsLogger)),
 		Groups: b.groups, ShareStates: b.shares, Quotas: b.quotas, Telemetry: b.telemetry,

@@ -225,7 +225,11 @@ func (l *loop) receive(resp kmsg.Response, sent *mailbox, sentAt time.Time) erro
 	}
 	if l.o.Leader != nil {
 		roundTrip := l.o.Tasks.Now().Sub(sentAt).Milliseconds()
-		l.o.Leader.HeartbeatAnswered(authority.Response{RoundTripMs: roundTrip, Fenced: r.IsFenced, MetadataOffset: offset, Impaired: impaired.All})
+		reported, _ := extensions.ReportedSlowTag.Get(&r.UnknownTags)
+		l.o.Leader.HeartbeatAnswered(authority.Response{
+			RoundTripMs: roundTrip, Fenced: r.IsFenced, MetadataOffset: offset,
+			Impaired: impaired.All, Reported: reported,
+		})
 	}
 	if l.o.Answered != nil {
 		l.o.Answered()

@@ -70,7 +70,7 @@ func (m *Manager) HeartbeatAnswered(r authority.Response) {
 		}
 	})
 	m.Delays.quickest[extensions.HeartbeatProbe].Add(r.RoundTripMs)
-	m.Impairments.set(r.Impaired)
+	m.Impairments.set(r.Impaired, r.Reported)
 }
 
 // HasLease reports whether this broker's metadata is known to be recent. For a partition, ask Partition.May instead.

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -26,6 +27,8 @@ type Impairments struct {
 
 type impairedBrokers struct {
 	all []extensions.Impairment
+	// reported is only for people and metrics. It has the slow brokers on which the controller does not act.
+	reported []extensions.Impairment
 	// unwanted are the followers that leave the ISRs of this leader where the partition allows it.
 	unwanted   []ids.NodeID
 	cutOff     []ids.NodeID // see conditions
@@ -38,9 +41,9 @@ func newImpairments(m *Manager) *Impairments {
 	return w
 }
 
-// set takes the list in the response to a heartbeat.
-func (w *Impairments) set(all []extensions.Impairment) {
-	next := &impairedBrokers{all: all}
+// set takes the lists in the response to a heartbeat.
+func (w *Impairments) set(all, reported []extensions.Impairment) {
+	next := &impairedBrokers{all: all, reported: reported}
 	// A leader that is impaired itself keeps all followers, because one of them must take over.
 	if _, isImpaired := extensions.ImpairmentOf(all, w.m.opts.Node); isImpaired {
 		w.wasImpaired.Store(true)
@@ -56,19 +59,29 @@ func (w *Impairments) set(all []extensions.Impairment) {
 	}
 }
 
-// All returns the impaired brokers that the controller has named last.
-func (w *Impairments) All() []extensions.Impairment { return w.latest.Load().all }
+// Findings returns the impaired brokers that the controller has named last, and then the slow ones that it only
+// reports. A broker can be in both parts. No decision may depend on the result.
+func (w *Impairments) Findings() []extensions.Impairment {
+	latest := w.latest.Load()
+	return slices.Concat(latest.all, latest.reported)
+}
 
 // Own returns the impairment of this broker, or the zero value.
 func (w *Impairments) Own() extensions.Impairment {
-	own, _ := extensions.ImpairmentOf(w.All(), w.m.opts.Node)
+	own, _ := extensions.ImpairmentOf(w.latest.Load().all, w.m.opts.Node)
 	return own
+}
+
+// OwnSlowness returns why this broker is slow, or the zero value. The controller may only report it.
+func (w *Impairments) OwnSlowness() extensions.Slowness {
+	reported, _ := extensions.ImpairmentOf(w.latest.Load().reported, w.m.opts.Node)
+	return cmp.Or(w.Own().Slow, reported.Slow)
 }
 
 func (w *Impairments) chooseUnwanted(next *impairedBrokers) {
 	action := w.m.broker.Load().String(prop.GregorSlowBrokerAction)
 	dropsSlow := action == configs.SlowBrokerLeaveISR
-	dropsStalling := dropsSlow || action == configs.SlowBrokerLeaveISROnStall
+	dropsStalling := dropsSlow || action == configs.SlowBrokerLeaveISROnStall || action == configs.SlowBrokerActOnStall
 	next.allowances = map[ids.NodeID]*delay.Allowance{}
 	for _, i := range next.all {
 		switch {

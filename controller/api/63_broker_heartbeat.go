@@ -37,11 +37,15 @@ func (s *Server) decideHeartbeat(r *request, req *kmsg.BrokerHeartbeatRequest) {
 	id := ids.NodeID(req.BrokerID)
 	report, reports, _ := extensions.HealthTag.Read(&req.UnknownTags) // a malformed report is empty
 	var impaired *extensions.ImpairmentList
+	var reported []extensions.Impairment
 	var awaited []ids.NodeID
 	reply := r.reply
 	r.reply = func(resp kmsg.Response) {
 		if answer, ok := resp.(*kmsg.BrokerHeartbeatResponse); ok && answer.ErrorCode == 0 && reports {
 			impaired.Answer(&answer.UnknownTags, id, report.Known, awaited)
+			if len(reported) > 0 {
+				extensions.ReportedSlowTag.Set(&answer.UnknownTags, reported)
+			}
 		}
 		reply(resp)
 	}
@@ -54,6 +58,7 @@ func (s *Server) decideHeartbeat(r *request, req *kmsg.BrokerHeartbeatRequest) {
 		d, err := decide.BrokerHeartbeat(e, req, report.Draining...)
 		if err == nil {
 			impaired, awaited = e.Sessions.Health.Impaired(), e.Sessions.Health.Awaited(id)
+			reported = e.Sessions.Health.ReportedSlow()
 		}
 		d.Recovered = changes.Recovered
 		if d.Warning != "" {

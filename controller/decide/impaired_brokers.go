@@ -17,8 +17,19 @@ import (
 // ObserveHealth passes the report in a heartbeat to Sessions.Health. It is called before the decision on that heartbeat.
 func ObserveHealth(e *Env, id ids.NodeID, epoch int64, report extensions.HealthReport) health.Changes {
 	action := cmp.Or(e.ownDynamicValue(prop.GregorSlowBrokerAction.Name()), e.Config.String(prop.GregorSlowBrokerAction))
-	e.Sessions.Health.OnlyReports = action == configs.SlowBrokerReport
+	e.Sessions.Health.Policy = healthPolicy(action)
 	return e.Sessions.Health.Observe(e.Image.Cluster, id, epoch, report, e.Now)
+}
+
+// healthPolicy returns the controller's part of a value of gregor.slow.broker.action. Leaders decide about the ISRs.
+func healthPolicy(action string) health.Policy {
+	switch action {
+	case configs.SlowBrokerReport:
+		return health.OnlyReport
+	case configs.SlowBrokerMoveLeaders, configs.SlowBrokerLeaveISROnStall, configs.SlowBrokerLeaveISR:
+		return health.AvoidSlow
+	}
+	return health.AvoidStalling
 }
 
 // keeps reports whether a leader waits for the running jobs of a topic.

@@ -3,6 +3,7 @@ package decide
 import (
 	"testing"
 
+	"github.com/gregorbroker/gregor/controller/records"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
@@ -10,6 +11,8 @@ import (
 // A leader that still regards its follower as impaired expects no election, and acknowledges writes with acks=1.
 func TestSlowLeaderIsReplacedOnlyWhenItKnowsTheImpairedBrokers(t *testing.T) {
 	e := kafkaLike(t)
+	action := &records.ConfigRecord{ResourceType: 4, Name: "gregor.slow.broker.action", Value: new("move-leaders")}
+	e.apply(t, Decision{Records: []records.Versioned{{Record: action}}})
 	leader, follower := e.join(t, 2, 1), e.join(t, 3, 1)
 	e.createOn(t, 2, 3)
 	slow := extensions.Slowness{Part: extensions.SlowDisk, Ms: 500, UsualMs: 1}

@@ -12,8 +12,8 @@ import (
 
 // Cluster holds what the heartbeats show about all brokers. It is not safe for concurrent use.
 type Cluster struct {
-	// OnlyReports means that stalls and slowness impair no broker. A change takes effect in the next Observe.
-	OnlyReports bool
+	// Policy may be changed at any time, and takes effect in the next Observe.
+	Policy Policy
 
 	sessionOf func(*image.Broker) int64
 	members   []*member // sorted by id
@@ -103,8 +103,11 @@ func (c *Cluster) Observe(brokers *image.Cluster, id ids.NodeID, epoch int64, re
 		return out
 	}
 	if own.beatAt == 0 && report.Slow.IsSlow() {
-		own.state, own.slow = impaired, report.Slow
-		own.renew(now)
+		own.slow = report.Slow
+		own.renewSlowness(c.Policy, now)
+		if c.Policy == AvoidSlow {
+			own.state = impaired
+		}
 	}
 	c.findStall(own, now)
 	out.Recovered = slices.ContainsFunc(own.report.KeptTopics, func(t ids.TopicID) bool { return !slices.Contains(report.KeptTopics, t) })
@@ -135,29 +138,34 @@ func (c *Cluster) Exited(id ids.NodeID) {
 
 func (c *Cluster) stepAll(now int64) (warnings []string) {
 	lacksProbes := func(m *member) bool { return m.active && m.report.Probes == nil }
-	p := policy{onlyReports: c.OnlyReports, isMixed: slices.ContainsFunc(c.members, lacksProbes)}
+	isMixed := slices.ContainsFunc(c.members, lacksProbes)
 	for _, m := range c.members {
 		before := m.state
-		m.step(p, now)
+		m.step(c.Policy, isMixed, now)
 		if m.state == before {
 			continue
 		}
 		c.links = linkFindings{}
-		if m.stalls || m.slow.IsSlow() {
-			warnings = append(warnings, m.warning(p))
+		if hasSymptom := m.stalls || m.slow.IsSlow(); hasSymptom && m.state != onProbation {
+			warnings = append(warnings, m.warning(c.Policy))
 		}
 	}
 	return warnings
 }
 
-func (m *member) warning(p policy) string {
-	effect := "is impaired"
-	if m.state == reported && p.onlyReports {
-		effect = "needs attention (nothing moves with gregor.slow.broker.action=report)"
-	} else if m.state == reported {
-		effect = "needs attention (nothing moves while a broker sends no probes)"
+// reportedBecause says for each policy why a reported broker keeps its leaderships.
+var reportedBecause = map[Policy]string{
+	AvoidStalling: "with gregor.slow.broker.action=act-on-stall",
+	AvoidSlow:     "while a broker sends no probes",
+	OnlyReport:    "with gregor.slow.broker.action=report",
+}
+
+func (m *member) warning(p Policy) string {
+	effect, i := "is impaired", m.impairment(p)
+	if m.state == reported {
+		effect = fmt.Sprintf("needs attention (nothing moves %s)", reportedBecause[p])
+		i.Slow = m.slow
 	}
-	i := m.impairment()
 	problem := i.Problem()
 	if gap := func(n int) int64 { return m.late[n].to - m.late[n].from }; m.stalls {
 		problem += fmt.Sprintf(": heartbeats came after %d, %d and %d ms instead of %d ms", gap(0), gap(1), gap(2), m.report.IntervalMs)
@@ -165,12 +173,15 @@ func (m *member) warning(p policy) string {
 	return fmt.Sprintf("Broker %d %s, because %s. %s", m.id, effect, problem, i.Cure())
 }
 
-func (m *member) impairment() extensions.Impairment {
+// impairment leaves out slowness that is only reported, because brokers act on the result.
+func (m *member) impairment(p Policy) extensions.Impairment {
 	i := extensions.Impairment{Broker: m.id, Stalls: m.stalls}
 	if !m.stalls && m.blame != nil {
 		i = *m.blame
 	}
-	i.Slow = m.slow
+	if p == AvoidSlow {
+		i.Slow = m.slow
+	}
 	return i
 }
 
@@ -182,7 +193,7 @@ func (c *Cluster) listImpaired() {
 	c.impaired = new(extensions.ImpairmentList)
 	for _, m := range c.members {
 		if m.state == impaired {
-			c.impaired.All = append(c.impaired.All, m.impairment())
+			c.impaired.All = append(c.impaired.All, m.impairment(c.Policy))
 		}
 	}
 }
@@ -193,7 +204,7 @@ func (c *Cluster) isListCurrent() bool {
 		if m.state != impaired {
 			continue
 		}
-		if len(rest) == 0 || !sameImpairment(rest[0], m.impairment()) {
+		if len(rest) == 0 || !sameImpairment(rest[0], m.impairment(c.Policy)) {
 			return false
 		}
 		rest = rest[1:]

@@ -9,6 +9,8 @@
 //	states.go           the state machine, and the table of its times
 //	slow_controller.go  the evidence points at the controller itself
 //
+// By default, slowness is only reported: see Policy.
+//
 // Only evidence that singles a broker out counts against it. If many brokers show the same symptom, the cause is the load or
 // the network of the whole cluster, and the remaining brokers could not do their work too.
 package health

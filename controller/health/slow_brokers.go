@@ -88,11 +88,22 @@ func (c *Cluster) findSlow(now int64) {
 		switch found := medians.judge(m.report.Probes, m.slow.IsSlow()); {
 		case !m.active || !found.IsSlow():
 		case m.slow.IsSlow(): // the first figures stay, because each change of the list is sent to all brokers
-			m.renew(now)
+			m.renewSlowness(c.Policy, now)
 		case room > 0:
 			room--
 			m.slow = found
-			m.renew(now)
+			m.renewSlowness(c.Policy, now)
 		}
 	}
+}
+
+// ReportedSlow returns the slow brokers whose slowness has no effect, sorted by id.
+func (c *Cluster) ReportedSlow() (all []extensions.Impairment) {
+	for _, m := range c.members {
+		isImpairedAsSlow := c.Policy == AvoidSlow && m.state == impaired
+		if m.slow.IsSlow() && !isImpairedAsSlow {
+			all = append(all, extensions.Impairment{Broker: m.id, Slow: m.slow})
+		}
+	}
+	return all
 }

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -23,6 +24,7 @@ type probed struct {
 // withDelays gives each broker one lasting delay. 0 means no samples, and -1 a broker without probes.
 func withDelays(t *testing.T, probe extensions.Probe, ms ...int64) *probed {
 	c := &probed{Cluster: withSessions(9000), brokers: imageOf(t, ids.NodeID(len(ms)), 7).Cluster, now: 1e6, everyMs: 1000}
+	c.Policy = AvoidSlow
 	for _, own := range ms {
 		r := extensions.HealthReport{IntervalMs: 1000}
 		if own >= 0 {
@@ -109,10 +111,10 @@ func TestSlowBrokerRecoversWhenItsPeersAreAsSlow(t *testing.T) {
 	}
 }
 
-func TestOnlyReportsEndsAnImpairmentAtOnce(t *testing.T) {
+func TestOnlyReportEndsAnImpairmentAtOnce(t *testing.T) {
 	c := withDelays(t, extensions.AppendProbe, 300, 1, 1)
 	var got []string
-	for _, c.OnlyReports = range []bool{true, false, true} {
+	for _, c.Policy = range []Policy{OnlyReport, AvoidSlow, OnlyReport} {
 		got = append(got, c.after(1))
 	}
 	if !slices.Equal(got, []string{"r--", "I--", "r--"}) || c.PassesOver(0) {
@@ -120,23 +122,89 @@ func TestOnlyReportsEndsAnImpairmentAtOnce(t *testing.T) {
 	}
 }
 
+func TestSlowBrokerIsOnlyReportedByDefault(t *testing.T) {
+	for probe := range extensions.Probe(len(extensions.Probes{})) {
+		c := withDelays(t, probe, 400, 1, 1)
+		c.Policy = AvoidStalling
+		// A former controller with another policy has found the broker.
+		c.reports[0].Slow = extensions.Slowness{Part: probe.Part(), Ms: 400, UsualMs: 1}
+		for range 100 {
+			got := c.after(1)
+			if got != "r--" || c.PassesOver(0) || len(c.Impaired().All) > 0 || len(c.ReportedSlow()) != 1 {
+				t.Fatalf("%v: states %s, lists %v and %v", probe, got, c.Impaired().All, c.ReportedSlow())
+			}
+		}
+		if len(c.warnings) != 1 || !strings.Contains(c.warnings[0], "400 ms") {
+			t.Errorf("%v: the log is %q", probe, c.warnings)
+		}
+		c.reports[0].Probes = c.reports[1].Probes
+		if got := c.after(30); got != "---" || len(c.ReportedSlow()) > 0 {
+			t.Errorf("%v: after the repair, the states are %s, and the list is %v", probe, got, c.ReportedSlow())
+		}
+	}
+}
+
+// The broker's disk is slow all the time. Its other faults must begin and end as those of a quick broker.
+func TestReportedSlownessChangesNothingAboutOtherFaults(t *testing.T) {
+	for name, hasFault := range map[string]func(c *probed, second int) (isSilent bool){
+		"stalls": func(_ *probed, second int) bool { return second < 20 && second%4 > 0 },
+		"broken links": func(c *probed, second int) bool {
+			c.reports[0].Unreachable = nil
+			if second < 20 {
+				c.reports[0].Unreachable = map[ids.NodeID]int64{1: 7, 2: 7}
+			}
+			return false
+		},
+	} {
+		history := func(diskMs int64) (lines []string) {
+			c := withDelays(t, extensions.AppendProbe, diskMs, 1, 1)
+			c.Policy = AvoidStalling
+			c.after(20)
+			for second := range 300 {
+				c.now += 1000
+				isSilent := hasFault(c, second%100)
+				for id, r := range c.reports {
+					if id > 0 || !isSilent {
+						c.Observe(c.brokers, ids.NodeID(id), 7, r, c.now)
+					}
+				}
+				lines = append(lines, fmt.Sprint(c.Impaired().All, c.PassesOver(0), c.MayTakeOver(0, c.now)))
+			}
+			return lines
+		}
+		quick, slow := history(1), history(300)
+		if strings.HasPrefix(quick[19], "[]") || quick[99] != "[] false true" {
+			t.Fatalf("%s: the quick broker has %s during the fault, and then %s", name, quick[19], quick[99])
+		}
+		for second := range quick {
+			if quick[second] != slow[second] {
+				t.Fatalf("%s: after %d s, the slow broker has %s, want %s", name, second, slow[second], quick[second])
+			}
+		}
+	}
+}
+
 func TestControllerResignsOnlyIfItsOwnNodeDelaysHeartbeats(t *testing.T) {
+	kept := []ids.TopicID{{1}}
 	for name, x := range map[string]struct {
-		everyMs                   int64
-		slowFollower              ids.NodeID
-		kept                      []ids.TopicID
-		onlyReports, fences, want bool
+		everyMs      int64
+		slowFollower ids.NodeID
+		kept         []ids.TopicID
+		policy       Policy
+		fences, want bool
 	}{
-		"its link is slow":         {everyMs: 1400, want: true},
-		"its broker keeps a topic": {everyMs: 1400, kept: []ids.TopicID{{1}}},
-		"it would fence a broker":  {everyMs: 1400, kept: []ids.TopicID{{1}}, fences: true, want: true},
-		"only reports":             {everyMs: 1400, onlyReports: true},
-		"all commits are slow":     {everyMs: 1400, slowFollower: ids.NoNode},
-		"it copies large batches":  {everyMs: 1000},
+		"its link is slow":           {everyMs: 1400, policy: AvoidSlow, want: true},
+		"its broker keeps a topic":   {everyMs: 1400, policy: AvoidSlow, kept: kept},
+		"it would fence a broker":    {everyMs: 1400, policy: AvoidSlow, kept: kept, fences: true, want: true},
+		"only reports":               {everyMs: 1400, policy: OnlyReport, fences: true},
+		"by default":                 {everyMs: 1400},
+		"by default, it would fence": {everyMs: 1400, fences: true, want: true},
+		"all commits are slow":       {everyMs: 1400, policy: AvoidSlow, slowFollower: ids.NoNode},
+		"it copies large batches":    {everyMs: 1000, policy: AvoidSlow},
 	} {
 		c := withDelays(t, extensions.HeartbeatProbe, 400, 400, 400)
 		c.reports[0].KeptTopics = x.kept
-		c.everyMs, c.OnlyReports = x.everyMs, x.onlyReports
+		c.everyMs, c.Policy = x.everyMs, x.policy
 		c.reports[1].SlowFollowers = map[ids.NodeID]int64{x.slowFollower: 400}
 		c.after(5)
 		resigns := func(fences bool) bool { return c.JudgeOwnNode(c.brokers, []ids.NodeID{0, 1, 2}, 0, fences, c.now) }

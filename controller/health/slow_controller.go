@@ -13,8 +13,8 @@ import (
 // the brokers. The heartbeat probe does not find the broker in that node, so JudgeOwnNode does. The limit of slow
 // brokers does not apply, because the same link may have made another broker seem slow.
 //
-// The election may end that broker's session, so the broker first gives up its partitions. If it must keep some, the
-// controller resigns only instead of fencing another broker.
+// The election may end that broker's session, so the broker first gives up its partitions. If it must keep some, or
+// if the policy only reports slowness, the controller resigns only instead of fencing another broker.
 func (c *Cluster) JudgeOwnNode(brokers *image.Cluster, voters []ids.NodeID, self ids.NodeID, isAboutToFence bool, now int64) (resigns bool) {
 	c.updateMembers(brokers)
 	if isAboutToFence && c.missesMostVoters(voters, self, now) {
@@ -27,8 +27,8 @@ func (c *Cluster) JudgeOwnNode(brokers *image.Cluster, voters []ids.NodeID, self
 	if !own.slow.IsSlow() {
 		own.slow = c.slownessOfOwnNode(own)
 	}
-	own.renew(now)
-	return !c.OnlyReports && (isAboutToFence || own.hasSteppedDown)
+	own.renewSlowness(c.Policy, now)
+	return c.Policy != OnlyReport && (isAboutToFence || own.hasSteppedDown)
 }
 
 // slownessOfOwnNode blames the link unless a probe shows another cause, if only in its median so far.

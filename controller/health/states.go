@@ -25,6 +25,8 @@ const (
 	firstProbation, longestProbation, relapseTime = 30_000, 960_000, 600_000
 	// Stalls and slowness come and go, so their evidence lasts as long as the probation, but at most for longestEvidence.
 	longestEvidence = 120_000
+	// reportedSlowTime is the time for which slowness lasts if the policy only reports it.
+	reportedSlowTime = 30_000
 	// lastResortAfter is the time after which a broker on probation takes partitions that no other replica can take.
 	lastResortAfter = 10_000
 	// leastLateness is the delay from which a heartbeat is late. A stall of one second stays below it.
@@ -41,19 +43,32 @@ const (
 type verdict struct {
 	state state
 
-	// The detectors deliver this evidence. None of it is set in the states healthy and onProbation.
+	// The detectors deliver this evidence. None of it is set in the state healthy.
 	lacksLinks bool
 	stalls     bool
 	slow       extensions.Slowness
 
 	evidenceAt, probation int64 // ms; 0 before the first evidence
+	slowAt                int64 // time of the latest evidence of slowness, in ms
 }
 
-// policy says which evidence may impair a broker. Broken links always do.
-type policy struct {
-	onlyReports bool // gregor.slow.broker.action
-	// isMixed is set if a broker sends no probes. Such a leader would not limit the lag of a follower that it drops.
-	isMixed bool
+// Policy says which evidence may impair a broker. Broken links always do.
+type Policy uint8
+
+// The policies follow from gregor.slow.broker.action.
+const (
+	AvoidStalling Policy = iota // slowness is only reported
+	AvoidSlow                   // stalls and slowness impair a broker
+	OnlyReport                  // neither does
+)
+
+// renewSlowness takes new evidence of slowness. If that is only reported, it must not renew the probation: a broker
+// with an older disk would otherwise never recover from one series of stalls.
+func (v *verdict) renewSlowness(p Policy, now int64) {
+	v.slowAt = now
+	if p == AvoidSlow {
+		v.renew(now)
+	}
 }
 
 // renew begins the probation again, after new evidence.
@@ -66,21 +81,28 @@ func (v *verdict) renew(now int64) {
 	v.evidenceAt = now
 }
 
-// step forgets old evidence, and chooses the next state.
-func (v *verdict) step(p policy, now int64) {
+// step forgets old evidence, and chooses the next state. The parameter isMixed is set if a broker sends no probes.
+// Such a leader would not limit the lag of a follower that it drops.
+func (v *verdict) step(p Policy, isMixed bool, now int64) {
 	quietFor := now - v.evidenceAt
-	if quietFor >= min(v.probation, longestEvidence) {
+	isOutdated := quietFor >= min(v.probation, longestEvidence)
+	if isOutdated {
 		v.stalls = false
+	}
+	if p == AvoidSlow && isOutdated || p != AvoidSlow && now-v.slowAt >= reportedSlowTime {
 		v.slow = extensions.Slowness{}
 	}
 	// A broker that starts or stops sends no probes either, which must not end the impairment of another one.
-	slownessCounts := v.slow.IsSlow() && (!p.isMixed || v.state == impaired)
+	slownessCounts := p == AvoidSlow && v.slow.IsSlow() && (!isMixed || v.state == impaired)
+	hasProbation := v.isAvoided() && quietFor < v.probation
 	switch {
-	case v.lacksLinks, !p.onlyReports && (v.stalls || slownessCounts):
+	case v.lacksLinks, v.stalls && p != OnlyReport, slownessCounts:
 		v.state = impaired
+	case hasProbation && p == AvoidStalling: // slowness does not shorten the probation after another fault
+		v.state = onProbation
 	case v.stalls, v.slow.IsSlow():
 		v.state = reported
-	case v.isAvoided() && quietFor < v.probation:
+	case hasProbation:
 		v.state = onProbation
 	default:
 		v.state = healthy

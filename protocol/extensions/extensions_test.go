@@ -112,6 +112,8 @@ var payloads = []payload{
 	pin(ImpairmentsTag, 1000019,
 		[]Impairment{{Broker: 1, Stalls: true, UnreachableFrom: []ids.NodeID{2}, CannotReach: []ids.NodeID{3}, Awaited: []ids.NodeID{4}}},
 		`[{"broker":1,"stalls":true,"unreachableFrom":[2],"cannotReach":[3],"awaited":[4]}]`),
+	pin(ReportedSlowTag, 1000090, []Impairment{{Broker: 1, Slow: Slowness{SlowDisk, 2, 3}}},
+		`[{"broker":1,"slow":{"part":"disk","ms":2,"usualMs":3}}]`),
 	pin(askLaggingTag, 1000022, None{}, `{}`),
 	pin(laggingTag, 1000022, []LaggingGroup{{"g", 1, 2, []LaggingPartition{{"t", 3, 4, 5, 6, 7, 8, Pace{9, 10, 11}}}}},
 		`[{"group":"g","members":1,"pollLimitMs":2,"partitions":[{"topic":"t","partition":3,"offset":4,"lag":5,`+

@@ -111,6 +111,9 @@ var (
 	HealthTag = Tag[HealthReport]{number: 1_000_019}
 	// ImpairmentsTag answers HealthTag if a broker is impaired. DescribeCluster on brokers can ask for it too.
 	ImpairmentsTag = Tag[[]Impairment]{number: HealthTag.number}
+	// ReportedSlowTag answers HealthTag with the slow brokers that the controller only reports. They are not in
+	// ImpairmentsTag, because brokers act on that list.
+	ReportedSlowTag = Tag[[]Impairment]{number: 1_000_090}
 )
 
 // HealthReport is the part of a heartbeat from which the controller finds impaired brokers.
@@ -170,7 +173,7 @@ func ImpairmentOf(all []Impairment, broker ids.NodeID) (Impairment, bool) {
 	return Impairment{}, false
 }
 
-// IsSlow reports whether the broker is impaired because it delays writes.
+// IsSlow reports whether the broker delays writes.
 func (i Impairment) IsSlow() bool { return i.Slow.IsSlow() }
 
 // IsOnlySlow reports whether the broker is slow, but neither stalls nor lacks links.

@@ -58,7 +58,7 @@ func saturateLink(t *testing.T, role string, recordBytes int64) {
 // Doctor shares the slow link, and its first address is that of the slow broker.
 func TestSlowLinkDoesNotStallDoctor(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
-		c := startSlow(t, rig.Options{Controllers: 1})
+		c := startSlow(t, rig.Options{Controllers: 1}, slowAction, defaultSlowAction())
 		c.victim, c.healthy = 1, 2
 		c.Until("a commit", func() bool { return c.commitOffset("a") })
 		c.Must(c.SetLink(c.victim, faultnet.Clients, faultnet.Link{Latency: 400 * time.Millisecond}))

@@ -39,6 +39,11 @@ type slowCase struct {
 	link              faultnet.Link
 	worsens           bool // shortly before the crash
 
+	// The cluster is healthy, but uneven.
+	fsyncs       [3]time.Duration // of each broker; producers wait for them
+	hasCPULimits bool             // see limitCPUs
+	hasHotSpot   bool             // partition 2 gets ten times the bytes of the others
+
 	action string // is compared with "report"
 }
 
@@ -65,9 +70,60 @@ func drawSlowCase(seed uint64) slowCase {
 		x.partitions = x.partitions[:1] // this limit is per connection, so the capacity would depend on the number of leaders
 	}
 	x.action = drawOne(r, "leave-isr", defaultSlowAction())
+	if x.action != "leave-isr" && r.IntN(2) == 0 {
+		x.action = "leave-isr-on-stall"
+	}
 	cannotKeepUp := len(x.partitions) == 1 && x.disk > 0
 	x.worsens = cannotKeepUp && x.crashes && x.action != "leave-isr" // the manual names this risk of leave-isr
 	return x
+}
+
+// drawUnevenCase returns a cluster without a fault. Seven seeds cover all combinations of unevenness.
+func drawUnevenCase(seed uint64) slowCase {
+	r := rand.New(rand.NewPCG(seed, 1))
+	x := drawSlowCase(seed)
+	x.hasFault, x.crashes, x.worsens, x.reassigns = false, false, false, false
+	x.partitions, x.action = []int{0, 1, 2}, defaultSlowAction()
+	kinds := []int{0b001, 0b110, 0b111, 0b010, 0b100, 0b011, 0b101}[seed%7]
+	x.hasCPULimits, x.hasHotSpot = kinds&0b010 > 0, kinds&0b100 > 0
+	if kinds&0b001 > 0 {
+		for i, ms := range []time.Duration{1, drawOne[time.Duration](r, 1, 4), drawOne[time.Duration](r, 40, 80)} {
+			x.fsyncs[i] = ms * time.Millisecond
+		}
+		x.acks = kgo.AllISRAcks()
+	}
+	return x
+}
+
+func (x *slowCase) hasUnequalDisks() bool { return x.fsyncs != [3]time.Duration{} }
+func (x *slowCase) isUneven() bool        { return x.hasUnequalDisks() || x.hasCPULimits || x.hasHotSpot }
+
+// limitCPUs throttles each broker while the partitions that it leads exceed its limit. With a hot spot the limits are
+// equal, and only its leader exceeds them. Otherwise the victim has a lower limit. Virtual time cannot delay the timers
+// of one node, so a throttled broker is late with its writes instead.
+func (x *slowCase) limitCPUs(c *slowCluster) {
+	loads, limits := []int{1, 1, 1}, []int{3, 3, 0}
+	if x.hasHotSpot {
+		loads, limits = []int{1, 1, 10}, []int{5, 5, 5}
+	}
+	var running sync.WaitGroup
+	c.T.Cleanup(running.Wait)
+	running.Go(func() {
+		for ; c.Ctx.Err() == nil; time.Sleep(time.Second) {
+			topics, _ := c.Admin.ListTopics(c.Ctx, "load")
+			used := map[int32]int{}
+			for _, p := range topics["load"].Partitions {
+				used[p.Leader] += loads[p.Partition]
+			}
+			for i, limit := range limits {
+				fault := faultdisk.Fault{SyncDelay: x.fsyncs[i], QuickReads: true}
+				if used[int32(i+1)] > limit {
+					fault.Delay = 30 * time.Millisecond
+				}
+				_ = c.SetDiskFault(rig.Disk{Node: i + 1}, fault) // the cluster may be closing
+			}
+		}
+	})
 }
 
 func defaultSlowAction() string {
@@ -105,6 +161,12 @@ func TestSlowBrokerDetectionDoesNoHarm(t *testing.T) {
 			drawSlowCase(seed).compare(t)
 		})
 	}
+	for seed := range cmp.Or(cases, testseed.Count[uint64](15)) {
+		t.Run(fmt.Sprint("uneven ", seed), func(t *testing.T) {
+			t.Parallel()
+			drawUnevenCase(seed).compare(t)
+		})
+	}
 }
 
 // With leave-isr, the replica would lack 2 s of writes, which now take it 20 s.
@@ -139,11 +201,21 @@ func (x *slowCase) longestPause(t *testing.T, action string) (longest time.Durat
 	c.healthy, c.other, c.victim = 1, 2, 3
 	c.eachLink(func(a, b int) error { return c.SetLink(a, b, healthyLink) })
 	ring := []int32{1, 2, 3, 1, 2}
-	c.CreateTopic("load", map[string]string{"min.insync.replicas": fmt.Sprint(x.replicas - 1)}, ring[:x.replicas], ring[1:][:x.replicas], ring[2:][:x.replicas])
+	settings := map[string]string{"min.insync.replicas": fmt.Sprint(x.replicas - 1)}
+	if x.hasUnequalDisks() {
+		settings["flush.messages"] = "1"
+	}
+	c.CreateTopic("load", settings, ring[:x.replicas], ring[1:][:x.replicas], ring[2:][:x.replicas])
 	for _, p := range x.partitions {
 		x.produce(c, p)
 	}
 	time.Sleep(3 * time.Second)
+	for i, d := range x.fsyncs {
+		c.Must(c.SetDiskFault(rig.Disk{Node: i + 1}, faultdisk.Fault{SyncDelay: d}))
+	}
+	if x.hasCPULimits {
+		x.limitCPUs(c)
+	}
 	if x.hasFault {
 		c.Must(c.SetDiskFault(rig.Disk{Node: c.victim}, faultdisk.Fault{Delay: x.disk, QuickReads: true}))
 		c.setLinks(c.victim, x.link)
@@ -168,12 +240,29 @@ func (x *slowCase) longestPause(t *testing.T, action string) (longest time.Durat
 	if c.expectOnlyVictimBlamed(); !x.hasFault {
 		c.expectNoChange()
 	}
+	if x.isUneven() {
+		x.expectOnlyAReport(c)
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for name, last := range c.last {
 		longest = max(longest, c.longest[name], time.Since(last))
 	}
 	return longest
+}
+
+func (x *slowCase) expectOnlyAReport(c *slowCluster) {
+	topics, err := c.Admin.ListTopics(c.Ctx, "load")
+	c.Must(err)
+	for _, p := range topics["load"].Partitions {
+		if p.LeaderEpoch > 0 {
+			c.T.Errorf("partition %d has had %d elections", p.Partition, p.LeaderEpoch)
+		}
+	}
+	if isSlow := x.hasUnequalDisks() || x.hasCPULimits; isSlow && c.Logged("Broker 3 needs attention") == 0 {
+		c.T.Error("the controller has not reported the slow broker")
+	}
+	c.expectRestartAllowed()
 }
 
 // produce leaves records out while its window is full, so it writes faster as soon as nothing holds it back.
@@ -195,8 +284,13 @@ func (x *slowCase) produce(c *slowCluster, partition int) {
 			if x.size(tick) == 0 || unacknowledged.Load() >= int64(x.window) {
 				continue
 			}
+			size := x.size(tick)
+			if x.hasHotSpot && partition != 2 {
+				size /= 10
+			}
 			unacknowledged.Add(1)
-			client.Produce(c.Ctx, &kgo.Record{Topic: "load", Partition: int32(partition), Value: make([]byte, x.size(tick))}, func(_ *kgo.Record, err error) {
+			record := &kgo.Record{Topic: "load", Partition: int32(partition), Value: make([]byte, size)}
+			client.Produce(c.Ctx, record, func(_ *kgo.Record, err error) {
 				unacknowledged.Add(-1)
 				if err == nil {
 					c.succeeded(name)

@@ -466,13 +466,75 @@ func TestSlowBrokerActionChangesWithoutARestart(t *testing.T) {
 		for _, step := range []struct {
 			action         string
 			isr, elections int
-		}{{"move-leaders", 3, 1}, {"leave-isr-on-stall", 3, 1}, {"leave-isr", 2, 1}, {"report", 3, 2}} {
+		}{{"move-leaders", 3, 1}, {"leave-isr-on-stall", 3, 1}, {"leave-isr", 2, 1}, {"report", 3, 2},
+			{"act-on-stall", 3, 2}} {
 			_, err := c.Admin.AlterBrokerConfigs(c.Ctx, []kadm.AlterConfig{{Name: slowAction, Value: &step.action}})
 			c.Must(err)
 			time.Sleep(10 * time.Second)
 			if isr, n := c.isr("t"), c.elections(); len(isr) != step.isr || int(n) != step.elections {
 				t.Errorf("%+v: the ISR is %v after %d elections", step, isr, n)
 			}
+		}
+	})
+}
+
+// One broker has an older disk, and is in all ISRs.
+func TestSlowBrokerInSyncBlocksNoRestart(t *testing.T) {
+	t.Parallel()
+	for action, elections := range map[string]int32{
+		defaultSlowAction(): 0, "report": 0, "move-leaders": 1, "leave-isr-on-stall": 1,
+	} {
+		t.Run(action, func(t *testing.T) {
+			rig.Run(t, func(t *testing.T) {
+				c := startSlow(t, rig.Options{Controllers: 1}, slowAction, action, "gregor.http.listener", "127.0.0.1:0")
+				c.CreateTopic("flushed", map[string]string{"flush.messages": "1"}, []int32{1, 2, 3})
+				c.produce("flushed", []int{0})
+				c.Must(c.SetDiskFault(rig.Disk{Node: c.victim}, faultdisk.Fault{SyncDelay: 40 * time.Millisecond}))
+				time.Sleep(20 * time.Second)
+				if n := c.elections(); n != elections {
+					t.Errorf("%d elections, want %d", n, elections)
+				}
+				c.expectRestartAllowed()
+				c.expectReportOfSlowDisk()
+			})
+		})
+	}
+}
+
+func (c *slowCluster) expectRestartAllowed() {
+	c.T.Helper()
+	if out, err := c.CommandAt(c.healthy, cli.ClusterCommand(), "wait", "--timeout", "30s"); err != nil {
+		c.T.Errorf("cluster wait allows no stop: %v: %s", err, out)
+	}
+}
+
+// expectReportOfSlowDisk checks the log, the metrics and doctor, which must also do all its other checks.
+func (c *slowCluster) expectReportOfSlowDisk() {
+	c.T.Helper()
+	if c.Logged("it is slow, in its disk") == 0 {
+		c.T.Error("no log line names the slow disk")
+	}
+	if page, _ := c.Metrics(c.victim); !strings.Contains(page, `gregor_broker_impaired{cause="slow_disk"} 1`) {
+		c.T.Error("no metric shows the slow disk")
+	}
+	r := doctor.Examine(c.Ctx, &conn.Dialer{Timeout: 10 * time.Second, Connect: c.Dial}, c.Addrs(), func(int) {})
+	if len(r.Findings) != 1 || r.Findings[0].Where != fmt.Sprint("broker ", c.victim) || !r.IsComplete() {
+		c.T.Errorf("doctor has skipped %q, and finds:\n%v", r.Skipped, r)
+	}
+}
+
+// The link delays the heartbeats of all other brokers, so only the controller can tell that its own node is slow.
+func TestSlowControllerIsOnlyReportedByDefault(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		c := startSlow(t, rig.Options{}, slowAction, defaultSlowAction())
+		c.victim, c.healthy = c.healthy, c.victim
+		c.produce("t", []int{0, 1, 2})
+		slowParts["long link"](c)
+		time.Sleep(30 * time.Second)
+		c.expectNoChange()
+		c.expectImpaired(c.victim, "probably in its network")
+		if c.Logged("This controller resigns") > 0 {
+			t.Error("the controller has resigned")
 		}
 	})
 }

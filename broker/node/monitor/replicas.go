@@ -58,14 +58,14 @@ func delays(p *Page, m *replica.Manager) {
 		p.Own("gregor_broker_probe_seconds", help, float64(d.Ms)/1000, Label{"probe", extensions.Probe(i).String()})
 	}
 	impaired := func(cause string, is bool) {
-		const help = "1 while the controller moves partitions away from this broker."
+		const help = "1 while the controller finds this fault in the broker, also if it only reports the broker as slow."
 		p.Own("gregor_broker_impaired", help, flag(is), Label{"cause", cause})
 	}
 	own := m.Impairments.Own()
 	impaired("connections", own.LacksLinks())
 	impaired("stalls", own.Stalls)
 	for _, part := range []extensions.SlowPart{extensions.SlowLink, extensions.SlowDisk, extensions.SlowProcess} {
-		impaired("slow_"+string(part), own.Slow.Part == part)
+		impaired("slow_"+string(part), m.Impairments.OwnSlowness().Part == part)
 	}
 }
 

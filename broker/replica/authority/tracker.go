@@ -55,6 +55,7 @@ type Response struct {
 	// MetadataOffset is the offset of the controller's last metadata record, or -1 if the response names none.
 	MetadataOffset int64
 	Impaired       []extensions.Impairment
+	Reported       []extensions.Impairment // see extensions.ReportedSlowTag
 }
 
 // HeartbeatAnswered takes a response. If mustAsk is set, the caller must ask the controller for the end of the metadata
