@@ -16,6 +16,7 @@ const uncheckedAfterMs = 5000
 // stateCheck has the members that wait for a comparison of the window with the stored state.
 type stateCheck struct {
 	running bool
+	failed  bool            // the last check has had no result, so the next fetch repeats it without waiting
 	current map[string]bool // members that wait for the running check
 	next    map[string]bool // members that came after the running check had begun
 	usedAt  int64           // time of the last fetch, in ms
@@ -34,13 +35,17 @@ func (p *Partition) Admit(member string, added bool) {
 		delete(p.unanswered, member)
 	}
 	unchecked := added || now-c.usedAt > uncheckedAfterMs
-	if c.usedAt = now; !unchecked || p.err != nil {
+	c.usedAt = now
+	if p.err != nil {
 		return
 	}
-	if c.next == nil {
-		c.next = map[string]bool{}
+	if unchecked {
+		if c.next == nil {
+			c.next = map[string]bool{}
+		}
+		c.next[member] = true
 	}
-	if c.next[member] = true; !c.running {
+	if (unchecked || c.failed) && !c.running {
 		p.checkState()
 	}
 }
@@ -71,10 +76,11 @@ func endOf(s *sharestate.State) ids.Offset {
 	return end
 }
 
-// stateRead ends a check. If the coordinator is not available, the members continue with the window.
+// stateRead ends a check. If the coordinator is not available, the members continue with the window. The check
+// must then be repeated: an outdated window that has finished all records makes no write that could be fenced.
 func (p *Partition) stateRead(s sharestate.State, err *kerr.Error) {
 	p.mu.Lock()
-	// The epochs of a group that was deleted and created again may be the same as before, so the offsets are compared too.
+	// Two resets can have the same epoch, and Apache Kafka reuses those of a deleted group, so the offsets count too.
 	// The start offset may also be the same, because a record that waits keeps it from moving.
 	replaced := s.StateEpoch != p.stateEpoch || s.StartOffset < p.storedStart || s.StartOffset > p.window.Start() || max(endOf(&s), s.Checkpoint.Limit()) < p.check.end
 	p.mu.Unlock()
@@ -85,7 +91,8 @@ func (p *Partition) stateRead(s sharestate.State, err *kerr.Error) {
 		p.dropIfInvalid(err)
 	}
 	p.mu.Lock()
-	if p.check.running, p.check.current = false, nil; len(p.check.next) > 0 && p.err == nil {
+	p.check.running, p.check.current, p.check.failed = false, nil, err != nil
+	if len(p.check.next) > 0 && p.err == nil {
 		p.checkState()
 	}
 	p.mu.Unlock()

@@ -25,6 +25,9 @@ type coordinator struct {
 	leader  ids.LeaderEpoch
 	start   ids.Offset
 	records map[ids.Offset]sharestate.Batch // each batch has one record
+
+	epoch     int32       // the state epoch that reads return
+	readError *kerr.Error // of all reads, or nil
 }
 
 func newCoordinator(rng *rand.Rand) *coordinator {
@@ -62,12 +65,16 @@ func (c *coordinator) work() {
 
 func (c *coordinator) Read(_ sharestate.Key, leader ids.LeaderEpoch, done func(sharestate.State, *kerr.Error)) {
 	c.enqueue(func() {
+		if c.readError != nil {
+			done(sharestate.State{}, c.readError)
+			return
+		}
 		if leader < c.leader {
 			done(sharestate.State{}, kerr.FencedLeaderEpoch)
 			return
 		}
 		c.leader = leader
-		s := sharestate.State{LeaderEpoch: leader, StartOffset: c.start}
+		s := sharestate.State{StateEpoch: c.epoch, LeaderEpoch: leader, StartOffset: c.start}
 		for o := c.start; len(s.Batches) < len(c.records); o++ {
 			if b, ok := c.records[o]; ok {
 				s.Batches = append(s.Batches, b)

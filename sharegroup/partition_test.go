@@ -130,3 +130,29 @@ func TestDeadLettersAreWrittenInTurn(t *testing.T) {
 		}
 	})
 }
+
+// The window has no records and so makes no write. Only a repeated check can find that the state was replaced.
+func TestFailedCheckOfTheStateIsRepeated(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &simulation{t: t, states: newCoordinator(nil)}
+		s.elect()
+		if _, err := s.leader.Open(&SessionRequest{Group: "g", Member: "a", Conn: &testConn{}}); err != nil {
+			t.Fatal(err)
+		}
+		p := s.leader.Partition(testKey, 1)
+		synctest.Wait()
+		s.states.readError, s.states.epoch = kerr.CoordinatorNotAvailable, 5
+		p.Admit("a", true)
+		synctest.Wait()
+		if p.Current() != p {
+			t.Fatal("the members do not continue with the window")
+		}
+		s.states.readError = nil
+		p.Admit("a", false)
+		synctest.Wait()
+		if p.Current() == p {
+			t.Error("the outdated window is still used")
+		}
+		time.Sleep(time.Minute) // the coordinator finishes its work
+	})
+}
