@@ -100,6 +100,9 @@ func (s *shard) Replay(e runtime.Entry, loading bool) error {
 	case *records.ShareClaimKey:
 		v, _ := value.(*records.ShareClaimValue)
 		return s.claims.Replay(k, v, e.ProducerID)
+	case *records.RetiredShareEpochKey:
+		v, _ := value.(*records.RetiredShareEpochValue)
+		s.share.ReplayRetiredEpoch(v)
 	case *records.GroupMetadataKey:
 		v, _ := value.(*records.GroupMetadataValue)
 		s.classic.Replay(k.Group, v, loading, e.Timestamp)

@@ -183,7 +183,7 @@ func (t *Table) List(k sharestate.Key) (out []Claim) {
 }
 
 // DeleteGroup cancels the reservations of a group, and returns the tombstones of its other claims. They must not
-// affect a new group with the same id, whose state epochs begin again.
+// affect a new group with the same id.
 func (t *Table) DeleteGroup(group string) (out []runtime.Record) {
 	for _, e := range t.matching(func(e *Entry) bool { return e.Key.Group == group }) {
 		if t.Cancel(e); e.phase != removed {

@@ -53,6 +53,8 @@ func newKey(key int16) Record {
 		return new(ShareClaimKey)
 	case 10001:
 		return new(KeptOffsetKey)
+	case 10002:
+		return new(RetiredShareEpochKey)
 	}
 	return nil
 }
@@ -108,6 +110,8 @@ func newValue(key int16) Record {
 		return new(ShareClaimValue)
 	case 10001:
 		return new(KeptOffsetValue)
+	case 10002:
+		return new(RetiredShareEpochValue)
 	}
 	return nil
 }

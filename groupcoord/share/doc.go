@@ -26,5 +26,6 @@
 //     least one member.
 //   - No partition is being initialized twice at the same time: the second request would
 //     reset the progress of the members.
+//   - The epochs of a new group are above those of a deleted group with the same id (retired_epochs.go).
 //   - A heartbeat that changes nothing costs O(1).
 package share

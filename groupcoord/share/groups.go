@@ -54,6 +54,7 @@ type Groups struct {
 	cfg        Config
 	withStates modern.GroupIndex[ids.TopicID] // groups whose partitionStates name the topic
 	states     int                            // the sum of partitionStates.count
+	retired    retiredEpochs
 }
 
 // New returns an empty Groups.

@@ -58,7 +58,7 @@ func (gs *Groups) Heartbeat(b *HeartbeatRequest, ctx modern.DecisionContext) (Re
 	case g == nil && r.MemberEpoch != modern.EpochJoin:
 		return Reply{}, Decision{}, modern.Refuse(kerr.GroupIDNotFound, "Share group %s not found.", r.GroupID)
 	case g == nil:
-		g = gs.newGroup(r.GroupID)
+		g = gs.createGroup(r.GroupID)
 	}
 	m := g.Member(r.MemberID)
 	if bad := g.admit(r); bad != nil {

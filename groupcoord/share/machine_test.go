@@ -224,6 +224,10 @@ func replay(t interface{ Fatal(...any) }, gs *Groups, r runtime.Record, loading 
 	if err != nil {
 		t.Fatal(err)
 	}
+	if retired, ok := value.(*records.RetiredShareEpochValue); ok {
+		gs.ReplayRetiredEpoch(retired)
+		return
+	}
 	gs.Replay(key, value, loading, now)
 }
 

@@ -16,8 +16,9 @@ import (
 // in Decision.Initialize, in the same order.
 func (gs *Groups) AlterOffsets(req *kmsg.AlterShareGroupOffsetsRequest, ctx modern.DecisionContext) ([]kmsg.AlterShareGroupOffsetsResponseTopic, Decision, *modern.Refusal) {
 	g := gs.Get(req.GroupID)
-	if g == nil {
-		g = gs.newGroup(req.GroupID)
+	isNew := g == nil
+	if isNew {
+		g = gs.createGroup(req.GroupID)
 	}
 	if len(g.List) > 0 {
 		return nil, Decision{}, modern.Refuse(kerr.NonEmptyGroup, "The group is not empty.")
@@ -48,6 +49,9 @@ func (gs *Groups) AlterOffsets(req *kmsg.AlterShareGroupOffsetsRequest, ctx mode
 	}
 	c := &change{gs: gs, g: g, ctx: ctx}
 	if len(init.Partitions) > 0 {
+		if isNew && g.Epoch != modern.FirstEpoch { // without a record, a group has the first epoch
+			c.out = append(c.out, epochRecord(g.ID, g.Epoch, g.Hash))
+		}
 		c.beginInitialization(init)
 	}
 	return out, c.decision(), nil

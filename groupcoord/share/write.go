@@ -49,9 +49,9 @@ func memberTombstones(group, member string) []runtime.Record {
 
 // Tombstones returns the records that delete the group, which must be empty.
 func (g *Group) Tombstones() []runtime.Record {
-	return []runtime.Record{
+	return append(g.groups.retired.retire(g.Epoch),
 		modern.Tombstone(&records.ShareGroupTargetAssignmentMetadataKey{GroupID: g.ID}),
 		modern.Tombstone(&records.ShareGroupStatePartitionMetadataKey{GroupID: g.ID}),
 		modern.Tombstone(&records.ShareGroupMetadataKey{GroupID: g.ID}),
-	}
+	)
 }

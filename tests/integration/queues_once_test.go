@@ -157,7 +157,7 @@ func TestClaimAndAdministration(t *testing.T) {
 			c.Must(err)
 			c.Must(deleted.Err)
 			c.want(late.claim(), kerr.IllegalGeneration, "a deleted group")
-			c.reset(0) // with the same state epoch
+			c.reset(0)
 			commit()
 			c.take("b", 0, "0-9")
 		},
