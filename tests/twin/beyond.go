@@ -111,6 +111,8 @@ var beyond = []struct {
 		"The [lag of a share group](../guide/queues.md#autoscale-workers-on-lag) counts neither deleted records, transaction markers, compacted batches, nor aborted records that the group does not read. Kafka counts every unfinished offset, so the lag of a group without members may never reach 0.",
 		"A broker sends a failed request for share state again after 20 ms, and then ever more rarely for 30 s. Kafka waits for a second before the second of its five attempts.",
 		"Share states of topics that were deleted while their coordinator was down are deleted when it is loaded. Kafka keeps them.",
+		"A new share group begins above the epochs of all share groups that were deleted from its partition of " +
+			"`__consumer_offsets`, so that a late write of a deleted group is rejected. Kafka begins at epoch 1.",
 	}},
 	{aboutStreamsGroups, []string{
 		"A stateful task moves only when its new owner has restored the state as a warm-up task; `streams.num.warmup.replicas=0` turns this off. StreamsGroupDescribe shows the final target, and the warm-up tasks in the current assignment. Kafka assigns no warm-up tasks.",
