@@ -100,6 +100,14 @@ func (c *Call) Principal() principal.Principal {
 type RegionFile interface {
 	io.ReaderAt
 	Fd() uintptr
+	Name() string
+}
+
+// RegionOwner is the store that the file of a Region belongs to.
+type RegionOwner interface {
+	// ReadFailed is called if the file cannot be read, before the connection is closed. It never gets an error of the
+	// socket. The error is io.ErrUnexpectedEOF if the file ends within the region. ReadFailed may block.
+	ReadFailed(error)
 }
 
 // Region is a part of a file that a reply contains. On Linux it is sent with sendfile if
@@ -109,7 +117,8 @@ type Region struct {
 	File    RegionFile
 	Off     int64
 	Len     int
-	Release func() // called once, when the region is no longer needed; may be nil
+	Release func()      // called once, when the region is no longer needed; may be nil
+	Owner   RegionOwner // may be nil
 }
 
 // Request decodes the body. Later calls return the same request. Byte slices in it alias

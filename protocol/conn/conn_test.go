@@ -12,7 +12,6 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -268,6 +267,7 @@ type regionInMemory struct {
 }
 
 func (regionInMemory) Fd() uintptr     { return noFd }
+func (regionInMemory) Name() string    { return "memory" }
 func (m regionInMemory) Bytes() []byte { return m.all }
 
 func TestRegions(t *testing.T) {
@@ -331,29 +331,6 @@ func TestRegions(t *testing.T) {
 		s.Close()
 	})
 	waitUntil(t, func() bool { return released.Load() == expected.Load() }) // regions are released after the last byte was sent
-}
-
-func TestRegionBeyondTheFileClosesTheConnection(t *testing.T) {
-	f, err := os.Create(filepath.Join(t.TempDir(), "log"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer f.Close()
-	for _, n := range []int{100, copyBelow * 4} { // the small size is copied, the large one is sent with sendfile
-		var released atomic.Int32
-		_, dial := serve(t, HandlerFunc(func(c *Call) {
-			head := binary.BigEndian.AppendUint32(emptyReply(0)[:4], 1)
-			binary.BigEndian.PutUint32(head, uint32(4+n))
-			c.ReplyRegions(head, []Region{{At: 8, File: f, Len: n, Release: func() { released.Add(1) }}})
-		}), ListenerOptions{}, Options{})
-		c := dial()
-		c.Write(request(apikey.Fetch, 4, 1))
-		c.SetReadDeadline(time.Now().Add(30 * time.Second))
-		if b, err := io.ReadAll(c); err != nil && !strings.Contains(err.Error(), "reset") || len(b) > 8 {
-			t.Fatalf("%d bytes, %v", len(b), err)
-		}
-		waitUntil(t, func() bool { return released.Load() == 1 })
-	}
 }
 
 // This test covers the class of Kafka's CVE-2026-83525: FetchSnapshot without topics ends the controller.

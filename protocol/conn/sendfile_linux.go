@@ -2,8 +2,8 @@ package conn
 
 import (
 	"errors"
-	"fmt"
 	"io"
+	"io/fs"
 	"net"
 	"os"
 	"syscall"
@@ -141,7 +141,7 @@ func (w *rawWriter) sendNext(fd int) error {
 		return os.NewSyscallError("sendfile", err)
 	}
 	if n == 0 {
-		return fmt.Errorf("sendfile at %d, %d bytes left: %w", w.off, w.left, io.ErrUnexpectedEOF)
+		return io.ErrUnexpectedEOF
 	}
 	w.left -= n
 	return nil
@@ -235,5 +235,25 @@ func (w *rawWriter) sendFile(c *Conn, r Region) error {
 	w.file, w.off, w.left = int(r.File.Fd()), r.Off, r.Len
 	err := w.run(c, true)
 	w.left = 0
+	if w.err != nil { // any other error is that of the wait for the socket
+		return r.attribute(w.err, w.off, c.tls != nil)
+	}
+	return err
+}
+
+// attribute returns a readError if r's file has caused the error of sendfile at a position, and otherwise err.
+//
+// sendfile does not say which side has failed, and network file systems return the same errors as sockets. So a read
+// of the same byte decides. EIO needs no such proof, unless the kernel encrypts: a cipher's driver can return it too.
+func (r Region) attribute(err error, pos int64, kernelEncrypts bool) error {
+	if errors.Is(err, io.ErrUnexpectedEOF) {
+		return r.failedAt(pos, err)
+	}
+	if errors.Is(err, unix.EIO) && !kernelEncrypts {
+		return r.failedAt(pos, &fs.PathError{Op: "sendfile", Path: r.File.Name(), Err: unix.EIO})
+	}
+	if n, readErr := r.File.ReadAt(make([]byte, 1), pos); n == 0 {
+		return r.failedAt(pos, readErr)
+	}
 	return err
 }

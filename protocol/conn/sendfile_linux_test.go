@@ -1,6 +1,7 @@
 package conn
 
 import (
+	"errors"
 	"net"
 	"os"
 	"runtime/metrics"
@@ -69,4 +70,26 @@ func TestSocketOfASmallNodeKeepsFewUnsentBytes(t *testing.T) {
 		t.Errorf("the socket has %d unsent bytes, want about %d", unsent, minSocketBytes)
 	}
 	readReply(t, c)
+}
+
+func TestErrorOfSendfileIsAttributed(t *testing.T) {
+	good, bad := fileOfSize(t, 10, os.O_RDWR), fileOfSize(t, 10, os.O_WRONLY)
+	for name, c := range map[string]struct {
+		file           *os.File
+		errno          unix.Errno
+		kernelEncrypts bool
+		ofFile         bool
+	}{
+		"EIO that does not repeat":         {good, unix.EIO, false, true},
+		"EIO of a cipher":                  {good, unix.EIO, true, false},
+		"EIO of a disk with kernel TLS":    {bad, unix.EIO, true, true},
+		"timeout of a socket":              {good, unix.ETIMEDOUT, false, false},
+		"timeout of a network file system": {bad, unix.ETIMEDOUT, false, true},
+		"reset":                            {good, unix.ECONNRESET, false, false},
+	} {
+		err := Region{File: c.file}.attribute(os.NewSyscallError("sendfile", c.errno), 5, c.kernelEncrypts)
+		if errors.As(err, new(*readError)) != c.ofFile || errors.As(err, new(*os.PathError)) != c.ofFile {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
 }

@@ -1,6 +1,9 @@
 package conn
 
-import "fmt"
+import (
+	"errors"
+	"fmt"
+)
 
 // A region is a part of a file that a reply contains. Regions of up to copyBelow bytes are copied and
 // written together with the reply, because this needs fewer system calls than sendfile. On systems
@@ -15,6 +18,32 @@ const noFd = ^uintptr(0)
 
 // memoryFile is a RegionFile whose content is in memory, and does not change until the region is released.
 type memoryFile interface{ Bytes() []byte }
+
+// readError says that a reply has failed because of a region's file, and not because of the socket.
+type readError struct {
+	owner RegionOwner
+	file  string
+	pos   int64
+	err   error
+}
+
+func (e *readError) Error() string {
+	return fmt.Sprintf("read %s at byte %d for a reply: %v", e.file, e.pos, e.err)
+}
+
+func (e *readError) Unwrap() error { return e.err }
+
+// failedAt returns the error for a read of r's file at a position. A short read without an error has a nil err.
+func (r Region) failedAt(pos int64, err error) error {
+	return &readError{owner: r.Owner, file: r.File.Name(), pos: pos, err: noEOF(err)}
+}
+
+// reportReadError tells the owner of a file if the write of a reply has failed because of that file.
+func reportReadError(err error) {
+	if failed, ok := errors.AsType[*readError](err); ok && failed.owner != nil {
+		failed.owner.ReadFailed(failed.err)
+	}
+}
 
 // region adds r to the reply. A large region is written with sendfile or from its memory, and a small region is copied to
 // o.store.
@@ -59,7 +88,7 @@ func (o *output) copyRegion(c *Conn, r Region) error {
 		o.copies, o.copied = append(o.copies, b), o.copied+n
 		c.srv.copied.Add(int64(n))
 		if m, err := r.File.ReadAt(b.mem, r.Off+int64(off)); m < n {
-			return fmt.Errorf("read %d bytes of a reply at %d: %w", n, r.Off+int64(off), noEOF(err))
+			return r.failedAt(r.Off+int64(off+m), err)
 		}
 		o.store = append(o.store, b.mem)
 		off += n

@@ -50,6 +50,9 @@ func (c *Conn) flushFrom(batch []*Call) {
 // none. If err is not nil, finishBatch ends the connection and returns nil.
 func (c *Conn) finishBatch(batch []*Call, err error) []*Call {
 	c.act.writeEnds()
+	if err != nil {
+		reportReadError(err) // first, so that the client's retry finds the file's owner informed
+	}
 	size, sent := 0, time.Now()
 	for i, call := range batch {
 		if call.out != nil {
