@@ -149,7 +149,10 @@ func (d *driver) fill(m raft.Message) (raft.Message, error) {
 		if r.Err != raft.None {
 			return m, nil
 		}
-		r.Data, r.Size, r.Err = d.store.readSnapshot(r.ID, r.Position, r.MaxBytes)
+		r, err := d.store.readSnapshot(r)
+		if err != nil {
+			return m, fmt.Errorf("read the snapshot %s for another node: %w", SnapshotName(r.ID), err)
+		}
 		m.Body = r
 	}
 	return m, nil

@@ -10,6 +10,8 @@ import (
 	"go.uber.org/zap/zapcore"
 	"go.uber.org/zap/zaptest/observer"
 
+	"github.com/gregorbroker/gregor/controller/raft"
+	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
@@ -137,5 +139,30 @@ func TestMissingSnapshotStopsTheStart(t *testing.T) {
 	}
 	if _, err := New(o); err == nil {
 		t.Fatal("started without the records below the log's start")
+	}
+}
+
+// An error of the disk ends the node, like one of the log. The innocent errors are answered.
+func TestUnreadableSnapshotEndsTheNode(t *testing.T) {
+	id := ids.OffsetAndEpoch{Offset: 7, Epoch: 1}
+	for _, c := range []struct {
+		fault vfs.Fault
+		code  raft.Code // 0 if the node ends
+	}{
+		{vfs.Fault{Op: vfs.OpRead, Err: syscall.EIO}, 0},
+		{vfs.Fault{Op: vfs.OpOpen, Err: syscall.EIO}, 0},
+		{vfs.Fault{Op: vfs.OpOpen, Err: syscall.EMFILE}, raft.UnknownServerError},
+		{vfs.Fault{Op: vfs.OpOpen, Err: syscall.ENOENT}, raft.SnapshotNotFound},
+	} {
+		fs := vfs.NewFaulty(vfs.NewMem())
+		d := driver{store: &store{fs: fs, dir: "/metadata"}}
+		if err := errors.Join(fs.MkdirAll("/metadata"), writeWhole(fs, d.store.snapshotPath(id), []byte{1})); err != nil {
+			t.Fatal(err)
+		}
+		fs.Set(c.fault)
+		m, err := d.fill(raft.Message{Body: raft.SnapshotReply{ID: id, MaxBytes: 1}})
+		if code := m.Body.(raft.SnapshotReply).Err; code != c.code || errors.Is(err, syscall.EIO) != (c.code == 0) {
+			t.Errorf("%v: the code %v, and the error %v", c.fault.Err, code, err)
+		}
 	}
 }

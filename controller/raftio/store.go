@@ -43,10 +43,7 @@ type store struct {
 func openStore(o *Options) (*store, raft.HardState, raft.LogState, error) {
 	s := &store{fs: o.FS, dir: o.Dir, maxWrite: min(maxWrite, int(o.Config.SegmentBytes))}
 	hard, state, err := s.open(o)
-	if errors.Is(err, segment.ErrCorrupt) && !errors.Is(err, ErrDamaged) {
-		err = fmt.Errorf("%w: %w", ErrDamaged, err)
-	}
-	if err != nil {
+	if err = markDamage(err); err != nil {
 		if s.log != nil {
 			err = errors.Join(err, s.log.Close(false))
 		}
@@ -354,11 +351,8 @@ func (s *store) truncate(off ids.Offset) error {
 // damaged batch names the file and the position.
 func (s *store) read(from ids.Offset, max int, limit ids.Offset) ([]byte, error) {
 	sl, err := s.log.Read(from, max, limit, true)
-	if errors.Is(err, segment.ErrCorrupt) {
-		err = fmt.Errorf("%w: %w", ErrDamaged, err)
-	}
 	if err != nil {
-		return nil, err
+		return nil, markDamage(err)
 	}
 	defer sl.Release()
 	if sl.Len == 0 {
@@ -366,7 +360,7 @@ func (s *store) read(from ids.Offset, max int, limit ids.Offset) ([]byte, error)
 	}
 	buf := make([]byte, sl.Len)
 	if _, err = sl.ReadAt(buf, 0); err != nil {
-		return nil, err
+		return nil, markDamage(err)
 	}
 	for at := 0; at < len(buf); {
 		v, _, err := batch.Next(buf[at:])
@@ -387,24 +381,48 @@ func (s *store) read(from ids.Offset, max int, limit ids.Offset) ([]byte, error)
 	return buf, nil
 }
 
-// readSnapshot reads a part of a snapshot for another node.
-func (s *store) readSnapshot(id ids.OffsetAndEpoch, pos int64, max int32) (data []byte, size int64, code raft.Code) {
-	f, err := s.fs.OpenFile(s.snapshotPath(id), os.O_RDONLY)
+// markDamage wraps ErrDamaged around the error of a read that has found damage.
+func markDamage(err error) error {
+	if errors.Is(err, segment.ErrCorrupt) && !errors.Is(err, ErrDamaged) {
+		return fmt.Errorf("%w: %w", ErrDamaged, err)
+	}
+	return err
+}
+
+// readSnapshot adds a part of a snapshot to the reply for another node. The error is that of the disk.
+func (s *store) readSnapshot(r raft.SnapshotReply) (raft.SnapshotReply, error) {
+	err := s.readSnapshotPart(&r)
+	switch {
+	case errors.Is(err, fs.ErrNotExist): // retention has deleted it
+		r.Err = raft.SnapshotNotFound
+	case vfs.Unavailable(err): // the other node asks again
+		r.Err = raft.UnknownServerError
+	default:
+		return r, err
+	}
+	return r, nil
+}
+
+func (s *store) readSnapshotPart(r *raft.SnapshotReply) error {
+	f, err := s.fs.OpenFile(s.snapshotPath(r.ID), os.O_RDONLY)
 	if err != nil {
-		return nil, 0, raft.SnapshotNotFound
+		return err
 	}
 	defer f.Close()
-	if size, err = f.Size(); err != nil {
-		return nil, 0, raft.UnknownServerError
+	size, err := f.Size()
+	if err != nil {
+		return err
 	}
-	if pos >= size {
-		return nil, 0, raft.PositionOutOfRange
+	if r.Position >= size {
+		r.Err = raft.PositionOutOfRange
+		return nil
 	}
-	data = make([]byte, min(int64(clampBytes(max)), size-pos))
-	if _, err := f.ReadAt(data, pos); err != nil {
-		return nil, 0, raft.UnknownServerError
+	data := make([]byte, min(int64(clampBytes(r.MaxBytes)), size-r.Position))
+	if _, err := f.ReadAt(data, r.Position); err != nil {
+		return err
 	}
-	return data, size, raft.None
+	r.Data, r.Size = data, size
+	return nil
 }
 
 // clampBytes limits n, the number of bytes that a request wants to read. The limit is necessary
