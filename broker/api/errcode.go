@@ -78,6 +78,7 @@ var codes = []struct {
 	{partlog.ErrFileUnavailable, kerr.KafkaStorageError},
 	{partlog.ErrFolderRefused, kerr.KafkaStorageError},
 	{partlog.ErrClosed, kerr.NotLeaderForPartition},
+	{partlog.ErrChanged, kerr.NotLeaderForPartition},
 }
 
 // Code returns Kafka's error code for err: 0 for nil, UNKNOWN_SERVER_ERROR for an error

@@ -289,7 +289,8 @@ func (e *fetchEncoder) records(res *replica.ReadResult) {
 		s.Release()
 		return
 	}
-	e.regions = append(e.regions, conn.Region{At: len(e.dst), File: s.SharedFile(), Off: s.Off, Len: s.Len, Release: s.ReleaseFunc()})
+	e.regions = append(e.regions, conn.Region{At: len(e.dst), File: s.SharedFile(), Off: s.Off, Len: s.Len,
+		Release: s.ReleaseFunc(), Owner: s.Owner()})
 	res.Slice = partlog.Slice{} // the region now owns the slice
 }
 

@@ -134,6 +134,7 @@ func (e *shareEncoder) records(p *sharePart) {
 		p.releaseKeys()
 		return
 	}
-	e.regions = append(e.regions, conn.Region{At: len(e.dst), File: s.File, Off: s.Off, Len: s.Len, Release: s.ReleaseFunc()})
+	e.regions = append(e.regions, conn.Region{At: len(e.dst), File: s.File, Off: s.Off, Len: s.Len,
+		Release: s.ReleaseFunc(), Owner: s.Owner()})
 	p.res.Slice = partlog.Slice{} // the region now owns the slice
 }

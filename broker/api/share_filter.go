@@ -2,7 +2,6 @@ package api
 
 import (
 	"encoding/binary"
-	"errors"
 	"hash/crc32"
 	"io"
 	"math"
@@ -67,12 +66,13 @@ func (p *sharePart) filterBatches(from, to int, wanted []window.Acquired, most i
 	defer func() { b.file = log.Buffer() }()
 	for len(b.filtered) <= most {
 		h, v, _, err := log.Next()
-		if errors.Is(err, segment.ErrCorrupt) { // the records are delivered when their locks have expired
-			p.acquired, p.err = nil, p.replica.ReportDamage(err)
-			p.release()
+		if err == io.EOF {
+			return true
 		}
-		if err != nil {
-			return err == io.EOF
+		if err != nil { // the records are delivered when their locks have expired
+			p.acquired, p.err = nil, s.ReportError(err)
+			p.release()
+			return false
 		}
 		if wanted = acquiredFrom(wanted, h.Base); h.Legacy || !p.appendFiltered(h.Base, v, wanted) {
 			b.filtered = append(b.filtered, v...)

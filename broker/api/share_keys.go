@@ -85,7 +85,7 @@ func (p *sharePart) readEach(from, to ids.Offset, each func(*keyBuffers, ids.Off
 			break
 		}
 		if err != nil {
-			return r, p.replica.ReportDamage(err)
+			return r, s.ReportError(err)
 		}
 		if p.rememberHeader(&h, pos); aborted.Contain(&h) || h.Control() {
 			r.End = h.Next()

@@ -228,7 +228,7 @@ func (p *sharePart) read(from, to ids.Offset) (r sharegroup.LogPart, err error) 
 			break
 		}
 		if err != nil {
-			return r, p.replica.ReportDamage(err)
+			return r, p.res.Slice.ReportError(err)
 		}
 		b := window.Batch{First: h.Base, Last: h.Last, Aborted: aborted.Contain(&h) || p.jobs.on && h.Control()}
 		if b.Aborted {
@@ -236,7 +236,7 @@ func (p *sharePart) read(from, to ids.Offset) (r sharegroup.LogPart, err error) 
 		}
 		if p.jobs.on {
 			if to, err = p.findJobs(b, &h, pos, from, to); err != nil {
-				return r, p.replica.ReportDamage(err)
+				return r, p.res.Slice.ReportError(err)
 			}
 		}
 		next = h.Next()

@@ -257,8 +257,9 @@ func (v *mover) copy(source, dst *partlog.Log, most int) (n int, reached bool, e
 	buf := v.buffers.Get().(*[]byte)
 	defer v.buffers.Put(buf)
 	b, err := readChunk(buf, source, dst.EndOffset(), end, most)
+	removed := errors.Is(err, partlog.ErrOffsetOutOfRange) || errors.Is(err, partlog.ErrChanged)
 	switch {
-	case source.TruncationCount() != truncations || errors.Is(err, partlog.ErrOffsetOutOfRange):
+	case source.TruncationCount() != truncations || removed:
 		return 0, false, nil // records were removed from `source` in the meantime; the next step aligns the logs again
 	case err != nil || len(b) == 0:
 		return 0, dst.EndOffset() >= end, err

@@ -46,15 +46,6 @@ func (r *repairer) enqueue(p *Partition) {
 
 func (p *Partition) requestRepair() { p.m.repairer.enqueue(p) }
 
-// ReportDamage takes the error of a reader of a slice. If it names a damaged batch, that batch is no longer served, its repair
-// begins, and the result wraps partlog.ErrCorrupt.
-func (p *Partition) ReportDamage(err error) error {
-	if log := p.log.Load(); log != nil {
-		return log.ReportDamage(err)
-	}
-	return err
-}
-
 // run repairs the queued partitions until the manager stops.
 func (r *repairer) run() {
 	var failed []*Partition

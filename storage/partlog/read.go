@@ -21,6 +21,7 @@ type Slice struct {
 	End         ids.Offset // all records have smaller offsets
 	release     func()
 	shared      *sharedRead // nil unless many readers get this slice
+	origin      origin      // zero if the batches are from elsewhere
 }
 
 // SliceFile is the file of a Slice.
@@ -45,8 +46,14 @@ func (s Slice) Release() {
 // release.
 func (s Slice) ReleaseFunc() func() { return s.release }
 
-// ReadAt reads at a position within the slice.
-func (s Slice) ReadAt(p []byte, off int64) (int, error) { return s.File.ReadAt(p, s.Off+off) }
+// ReadAt reads at a position within the slice. It reports a failure to the log, see ReportError.
+func (s Slice) ReadAt(p []byte, off int64) (int, error) {
+	n, err := s.File.ReadAt(p, s.Off+off)
+	if n < len(p) {
+		err = s.ReportError(err)
+	}
+	return n, err
+}
 
 // hint is the position of one batch: its base offset, its segment, and the place in the segment's file
 // at which it begins.
@@ -148,7 +155,7 @@ func (q *Query) run() (Slice, error) {
 		case errors.Is(err, vfs.ErrNotCached):
 			r.file.Release()
 			return Slice{FirstOffset: from}, vfs.ErrNotCached
-		case errors.Is(err, errRetry):
+		case errors.Is(err, errRetry), indexMayBeWrong(err) && q.Log.TruncationCount() != r.cuts:
 			r.file.Release()
 			continue
 		case err != nil:
@@ -189,6 +196,7 @@ func (r *reading) rememberLeftOut(from ids.Offset) {
 // finish returns the slice that was found, and updates the hints for the next readers.
 func (r *reading) finish(from ids.Offset) Slice {
 	s := Slice{File: r.file.File, Off: r.pos, Len: int(r.end - r.pos), FirstOffset: from, End: r.upTo(), release: r.file.Release}
+	s.origin = origin{r.log, r.seg, r.cuts}
 	if r.endOffset < 0 {
 		return s
 	}

@@ -7,6 +7,7 @@ import (
 	"io"
 	"math"
 	"slices"
+	"sort"
 
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -31,7 +32,11 @@ func (l *Log) DamagedBatches() (bases []ids.Offset) {
 		return nil
 	}
 	for _, d := range l.defects.list.Of(defects.Damage) {
-		if at, err := l.defects.locate(d); err == nil && !slices.Contains(bases, at.base) {
+		at, err := l.defects.locate(d)
+		if errors.Is(err, segment.ErrCorrupt) {
+			l.defects.reportDamageBefore(at.seg, d.Pos)
+		}
+		if err == nil && !slices.Contains(bases, at.base) {
 			bases = append(bases, at.base)
 		}
 	}
@@ -97,6 +102,37 @@ func (ld *logDefects) locate(d defects.Defect) (damagedBatch, error) {
 		}
 		at.base = h.Next()
 	}
+}
+
+// reportDamageBefore finds the beginning of the damage that hides the offset of the batch at pos. A reader may have met
+// a long damaged range in its middle, such as the lost end of a file, and the repair must begin at the first batch.
+func (ld *logDefects) reportDamageBefore(s *segment.Segment, pos int64) {
+	f, err := s.Log()
+	if err != nil {
+		return
+	}
+	x, err := s.Index(ld.log.Config().IndexIntervalBytes)
+	if err != nil {
+		return
+	}
+	firstUnreadable := sort.Search(x.Len(), func(i int) bool {
+		at := x.At(s.Base, i).Position
+		_, _, _, err := segment.Seek(f, at, sizeOf(s), 0)
+		return at >= pos || err != nil
+	})
+	var from int64
+	if firstUnreadable > 0 {
+		from = x.At(s.Base, firstUnreadable-1).Position
+	}
+	_, _, _, err = segment.Seek(f, from, pos, math.MaxInt64)
+	cause, found := errors.AsType[*segment.CorruptError](err)
+	if !found {
+		return
+	}
+	if ld.list.Count(defects.Damage) >= maxDamages { // the later reports must not keep this one out
+		ld.forgetDamage(s, cause.Pos+1)
+	}
+	ld.addDamage(s, cause)
 }
 
 // ReplaceDamaged overwrites a damaged batch with v, its copy from another replica. Replicas have the
@@ -195,6 +231,9 @@ func (d damagedBatch) fits(copied *segment.Header, v []byte) error {
 		return wrong("has another leader epoch")
 	}
 	next, end, size := l.nextBase(s), pos+int64(len(v)), sizeOf(s)
+	if end < size && s != l.segs.active() && endsBy(f, end) { // all later batches are lost too, and Refill is faster
+		return wrong("does not complete the shortened file")
+	}
 	if end < size {
 		sc := segment.NewScanner(f, end, size)
 		defer sc.Close()
@@ -236,6 +275,12 @@ func (d damagedBatch) fits(copied *segment.Header, v []byte) error {
 	return nil
 }
 
+// endsBy reports whether a file has no byte at a position.
+func endsBy(f *segment.File, pos int64) bool {
+	size, err := f.Size()
+	return err == nil && size <= pos
+}
+
 // epochFits reports whether the log's history may be changed to the epoch of the copy, if they differ.
 func (d damagedBatch) epochFits(copied *segment.Header, otherCRC bool) bool {
 	l := d.log
@@ -266,7 +311,7 @@ func compareHeader(f *segment.File, pos int64, v []byte) (otherCRC, otherSize bo
 // wholeBatchBetween reports whether an undamaged batch from the offset `first` on begins in (from, to) of a file.
 func wholeBatchBetween(f *segment.File, from, to, size int64, first ids.Offset) (bool, error) {
 	b := make([]byte, min(to+batch.HeaderSize, size)-from)
-	if _, err := f.ReadAt(b, from); err != nil {
+	if _, err := f.ReadAt(b, from); err != nil && err != io.EOF { // the file may have become shorter
 		return false, err
 	}
 	for i := 1; i+batch.HeaderSize < len(b); i++ {

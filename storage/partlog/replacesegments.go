@@ -12,7 +12,7 @@ import (
 )
 
 // ErrChanged is returned to a cleaner if the log was truncated, or if segments were removed, after the
-// cleaner had listed the segments.
+// cleaner had listed the segments. The reader of a Slice gets it if a read fails after such a change.
 var ErrChanged = errors.New("the log has changed since it was listed")
 
 // SealedSegment is a segment that a cleaner may read and replace.

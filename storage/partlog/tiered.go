@@ -128,8 +128,8 @@ func (l *Log) SegmentTimestamp(base ids.Offset) (_ int64, err error) {
 
 // SealedFiles are the files of a sealed segment. They stay readable until Close is called, even if the segment is deleted.
 type SealedFiles struct {
-	Log                    io.ReaderAt
-	Size                   int64 // of Log
+	Log                    io.ReaderAt // reports its errors to the log
+	Size                   int64       // of Log
 	OffsetIndex, TimeIndex []byte
 	TxnIndex               []byte // nil if the segment aborts no transaction
 	Producers              []byte // the producer snapshot at the segment's end
@@ -238,7 +238,8 @@ func (l *Log) sealedFiles(base ids.Offset) (f SealedFiles, err error) {
 	history := *l.epochs
 	history.TruncateEnd(next)
 	f.OffsetIndex, f.TimeIndex, f.Producers, f.Epochs = slices.Clone(offsets), slices.Clone(times), state, history.Encode()
-	f.Log, f.Size, f.release = l.dir.sequential(file.Acquire(), sizeOf(s)), sizeOf(s), file.Release
+	f.Size, f.release = sizeOf(s), file.Release
+	f.Log = reportingFile{l.dir.sequential(file.Acquire(), f.Size), f.Size, s}
 	return f, nil
 }
 

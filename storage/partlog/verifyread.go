@@ -190,7 +190,9 @@ func (r *reading) report(err error) *segment.CorruptError {
 	}
 	r.log.mu.Lock()
 	defer r.log.mu.Unlock()
-	r.log.defects.addDamage(r.seg, d)
+	if r.log.truncations == r.cuts { // otherwise the batch may have been removed while it was read
+		r.log.defects.addDamage(r.seg, d)
+	}
 	return d
 }
 
@@ -224,10 +226,7 @@ func brokenDisk(err error) bool {
 
 // Verify checks the CRCs of a slice of this log, and reports damage.
 func (l *Log) Verify(s Slice) error {
-	if err := segment.VerifyBatches(s.File, s.Off, s.Off+int64(s.Len)); err != nil {
-		return l.readFailed("verify", l.ReportDamage(err))
-	}
-	return nil
+	return s.ReportError(segment.VerifyBatches(s.File, s.Off, s.Off+int64(s.Len)))
 }
 
 // searchFailed is readFailed for a search that began at an index entry. The batch is damaged unless that entry was wrong.

@@ -44,6 +44,16 @@ type Dir struct {
 type Owner interface {
 	// SegmentGone is called if the log file of a segment does not exist. The operation fails with its result, unless that is nil.
 	SegmentGone(*Segment) error
+	// SegmentUnreadable is called by Segment.ReadFailed.
+	SegmentUnreadable(*Segment, error)
+}
+
+// ReadFailed gives the owner the error of a reader that holds the log file. Unlike the other methods, it must be called
+// without the owner's lock. The segment may have left its log meanwhile.
+func (s *Segment) ReadFailed(err error) {
+	if s.dir.Owner != nil {
+		s.dir.Owner.SegmentUnreadable(s, err)
+	}
 }
 
 // explain returns the error of an operation that has used the name of the log file.

@@ -90,6 +90,9 @@ func (s *Segment) MarkUnverified(pos int64) {
 	}
 }
 
+// MarkAllUnverified records that all batches must be verified again.
+func (s *Segment) MarkAllUnverified() { s.verified = verifiedRanges{from: s.size} }
+
 // Extent is the part of a log file that holds batches: Size bytes, with offsets in
 // [Base, Next).
 type Extent struct {
