@@ -156,7 +156,8 @@ func TestUnreadableSnapshotEndsTheNode(t *testing.T) {
 	} {
 		fs := vfs.NewFaulty(vfs.NewMem())
 		d := driver{store: &store{fs: fs, dir: "/metadata"}}
-		if err := errors.Join(fs.MkdirAll("/metadata"), writeWhole(fs, d.store.snapshotPath(id), []byte{1})); err != nil {
+		err := errors.Join(fs.MkdirAll("/metadata"), writeWhole(fs, d.store.snapshotPath(id), []byte{1}))
+		if err != nil {
 			t.Fatal(err)
 		}
 		fs.Set(c.fault)

@@ -8,8 +8,8 @@ import (
 	"github.com/gregorbroker/gregor/storage/segment"
 )
 
-// Connections, queues and uploads read a log's files after the log has handed them out. Their errors come back here, and
-// get the same treatment as those of the log's own reads.
+// Connections, queues and uploads read a log's files after the log has handed them out. Their errors come back here,
+// and get the same treatment as those of the log's own reads.
 
 // origin says from where a reader has its file.
 type origin struct {
@@ -21,7 +21,8 @@ type origin struct {
 // ReadErrors takes the errors of a reader that has only the file of a Slice.
 type ReadErrors interface{ ReadFailed(error) }
 
-// Owner returns the receiver of the slice's read errors, or nil if the batches are from elsewhere. It does not allocate.
+// Owner returns the receiver of the slice's read errors, or nil if the batches are from elsewhere. It does not
+// allocate.
 func (s Slice) Owner() ReadErrors {
 	if s.origin.seg == nil {
 		return nil
@@ -29,9 +30,9 @@ func (s Slice) Owner() ReadErrors {
 	return s.origin.seg
 }
 
-// ReportError takes the error of a read of the slice's file, which may be nil. An I/O error stops the log, and the result
-// wraps ErrFailed. For damage or a file that ends too early it wraps ErrCorrupt. The result is ErrChanged if the log has
-// removed the batches itself.
+// ReportError takes the error of a read of the slice's file, which may be nil. An I/O error stops the log, and the
+// result wraps ErrFailed. For damage or a file that ends too early it wraps ErrCorrupt. The result is ErrChanged if the
+// log has removed the batches itself.
 func (s Slice) ReportError(err error) error {
 	if err == nil || s.origin.log == nil {
 		return err
@@ -59,7 +60,8 @@ func (ld *logDefects) SegmentUnreadable(s *segment.Segment, err error) {
 // readerFailed handles the error of a read of s, and returns the error for the reader. Callers hold mu.
 //
 // A file that ends too early is no proof of damage, because a truncation has the same effect on a reader. So the next
-// reads verify the segment again, and report what they find. That includes the zeros with which an append fills the gap.
+// reads verify the segment again, and report what they find. That includes the zeros with which an append fills the
+// gap.
 func (l *Log) readerFailed(s *segment.Segment, err error) error {
 	if l.closed || !l.segs.contains(s) {
 		return l.errf("read", ErrChanged)

@@ -33,7 +33,8 @@ func startSending(t *testing.T, encrypted bool) sendingCluster {
 	o := rig.Options{Nodes: 3, Controllers: 1, Dir: t.TempDir(), TLS: encrypted}
 	o.Properties = map[string]string{"auto.leader.rebalance.enable": "false"}
 	c := sendingCluster{Rig: rig.StartOnSockets(t, o)}
-	c.CreateTopic("t", map[string]string{"internal.segment.bytes": "65000", "compression.type": "uncompressed"}, []int32{2, 3})
+	configs := map[string]string{"internal.segment.bytes": "65000", "compression.type": "uncompressed"}
+	c.CreateTopic("t", configs, []int32{2, 3})
 	for offset := range int64(sentRecords) {
 		c.Must(c.Client.ProduceSync(c.Ctx, &kgo.Record{Topic: "t", Value: []byte(sentValue(offset))}).FirstErr())
 	}
@@ -100,6 +101,19 @@ func TestSegmentThatCannotBeSentFailsItsDisk(t *testing.T) {
 		if leader := c.LeaderOf("t", 0); leader != 3 {
 			c.T.Errorf("broker %d leads", leader)
 		}
+	})
+}
+
+func TestSegmentThatAQueueCannotReadFailsItsDisk(t *testing.T) {
+	c := startSending(t, false)
+	c.ConfigureGroup("g", "share.auto.offset.reset", "earliest")
+	c.breakReads(c.segment(0))
+	worker := c.NewClient(kgo.ShareGroup("g"), kgo.ConsumeTopics("t"))
+	c.Until("the disk has failed", func() bool {
+		ctx, cancel := context.WithTimeout(c.Ctx, 100*time.Millisecond)
+		defer cancel()
+		worker.PollFetches(ctx)
+		return c.Logged("Log directory failed") == 1
 	})
 }
 
