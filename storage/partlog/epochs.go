@@ -4,9 +4,11 @@ import (
 	"errors"
 	"io"
 	"slices"
+	"sort"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/epochs"
+	"github.com/gregorbroker/gregor/storage/partlog/defects"
 	"github.com/gregorbroker/gregor/storage/segment"
 )
 
@@ -34,6 +36,7 @@ func (l *Log) rebuildEpochsLocked(errs ...error) bool {
 		l.warn("the leader-epoch history cannot be rebuilt from the log", err)
 		return false
 	}
+	h = withEpochsOfHoles(h, l.defects.holes(), l.epochs.Entries())
 	if last, ok := l.epochs.Latest(); ok && last.Start >= l.end {
 		h.Assign(last.Epoch, last.Start) // the epoch of a leader that has not written yet
 	}
@@ -58,6 +61,38 @@ func (l *Log) readEpochs() (*epochs.History, error) {
 	}
 	r.confirm()
 	return r.history, nil
+}
+
+// withEpochsOfHoles adds the epochs that `known` has in the holes to a history from the batches. It returns h itself if
+// nothing is missing.
+//
+// Without them, an epoch that begins in a hole would seem to begin after it. A follower would then keep the records
+// that this epoch has replaced, and join the ISR, and the hole would be filled with them.
+func withEpochsOfHoles(h *epochs.History, holes defects.List, known []epochs.Entry) *epochs.History {
+	for _, hole := range holes {
+		for _, e := range epochsIn(known, hole.From, hole.To) {
+			current, _ := h.ForOffset(e.Start)
+			contradictsBatches := slices.ContainsFunc(h.Entries(), func(later epochs.Entry) bool {
+				return later.Start >= e.Start && later.Epoch < e.Epoch
+			})
+			if current < e.Epoch && !contradictsBatches {
+				h = withEpochOf(h, &segment.Header{Epoch: e.Epoch, Base: e.Start, Last: e.Start})
+			}
+		}
+	}
+	return h
+}
+
+// epochsIn returns the epochs of the offsets [from, to). None of them begins before `from`.
+func epochsIn(all []epochs.Entry, from, to ids.Offset) (found []epochs.Entry) {
+	after := sort.Search(len(all), func(i int) bool { return all[i].Start > from })
+	for _, e := range all[max(after-1, 0):] {
+		if e.Start = max(e.Start, from); e.Start >= to {
+			break
+		}
+		found = append(found, e)
+	}
+	return found
 }
 
 // epochReader builds a history. If a batch has a larger epoch than the batch after it, the larger epoch is damaged and is ignored.

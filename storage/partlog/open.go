@@ -75,7 +75,8 @@ type opening struct {
 	*Options
 	log           *Log
 	aside         *strayDir
-	policyUnknown bool // Config.Compact is only assumed
+	list          listed // set by loadSegments
+	policyUnknown bool   // Config.Compact is only assumed
 }
 
 // checkOwner refuses a folder with the id of another topic. The metadata log is known by its name.
@@ -119,10 +120,29 @@ func (o *opening) load(names []vfs.Entry) error {
 	if err := o.loadSegments(names); err != nil {
 		return err
 	}
-	if !epochsValid {
+	if err := o.completeEpochs(epochsValid); err != nil {
+		return err
+	}
+	if err := o.adoptList(o.list); err != nil {
+		return err
+	}
+	if err := l.producers.dropSnapshots(func(off ids.Offset) bool { return off > l.end }); err != nil {
+		return err
+	}
+	return o.restoreFiles(names)
+}
+
+// completeEpochs makes the history of leader epochs cover the log. `valid` is the result of loadEpochs.
+func (o *opening) completeEpochs(valid bool) (err error) {
+	l := o.log
+	if !valid {
 		if l.epochs, err = l.readEpochs(); err != nil {
 			return err
 		}
+	}
+	found := l.epochs
+	l.epochs = withEpochsOfHoles(found, l.defects.holes(), o.list.allEpochs())
+	if !valid || l.epochs != found {
 		l.epochsDirty, l.untouched = true, false // the next flush writes the file
 		l.markInUse()
 	}
@@ -130,10 +150,7 @@ func (o *opening) load(names []vfs.Entry) error {
 	if l.epochs.TruncateStart(l.logStart) || changed {
 		l.epochsDirty = true
 	}
-	if err := l.producers.dropSnapshots(func(off ids.Offset) bool { return off > l.end }); err != nil {
-		return err
-	}
-	return o.restoreFiles(names)
+	return nil
 }
 
 // loadSegments finds the start and the end of the log, and the records that it lacks.
@@ -191,7 +208,8 @@ func (o *opening) loadSegments(names []vfs.Entry) (err error) {
 	}
 	o.reportLost(expectedEnd)
 	l.defects.forgetHoles()
-	return o.adoptList(list)
+	o.list = list
+	return nil
 }
 
 // hasName reports whether the entries of a directory, which are sorted, contain a name.

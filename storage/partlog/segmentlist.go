@@ -7,6 +7,7 @@ import (
 	"hash/crc32"
 	"io/fs"
 	"maps"
+	"math"
 	"os"
 	"slices"
 	"sync/atomic"
@@ -14,6 +15,7 @@ import (
 	"github.com/gregorbroker/gregor/internal/bubble"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/deletion"
+	"github.com/gregorbroker/gregor/storage/epochs"
 	"github.com/gregorbroker/gregor/storage/privatefile"
 	"github.com/gregorbroker/gregor/storage/segment"
 	"github.com/gregorbroker/gregor/storage/vfs"
@@ -34,9 +36,18 @@ import (
 // end of the time index, so that the headers of these batches need not be read after each start. Older releases skip it.
 //
 //	second entry: int64 -1 - base offset | int64 last offset of that batch | int64 bytes | uint32 0 | CRC-32
+//
+// The entry of a sealed segment follows one epoch entry for each leader epoch of its offsets. If the segment is lost
+// together with leader-epoch-checkpoint, nothing else shows where these epochs begin. Older releases read an epoch
+// entry as the second entry of a segment that does not exist.
+//
+//	epoch entry: int64 epochEntryMark | int64 first offset in the segment | int64 leader epoch | uint32 0 | CRC-32
 const SegmentListFile = privatefile.SegmentList
 
-const listEntrySize = 32
+const (
+	listEntrySize  = 32
+	epochEntryMark = math.MinInt64
+)
 
 type listEntry struct {
 	base, next ids.Offset
@@ -67,7 +78,8 @@ type listed struct {
 	sealed  []listEntry          // ordered by offset
 	aborts  map[ids.Offset]int32 // see Segment.Aborts
 	newest  map[ids.Offset]listedNewest
-	entries int // in the file
+	epochs  map[ids.Offset][]epochs.Entry // by the base offset of their segment
+	entries int                           // in the file
 }
 
 func (e listEntry) appendTo(b []byte) []byte {
@@ -82,6 +94,23 @@ func (e listEntry) appendTo(b []byte) []byte {
 	return listEntry{base: -1 - e.base, next: e.newest.offset, size: e.newest.size}.appendTo(b)
 }
 
+// appendEntry appends the entry of a segment, after its epoch entries. So a power cut cannot leave an entry with only
+// some of its epochs. Callers hold mu.
+func (l *Log) appendEntry(b []byte, e listEntry) []byte {
+	for _, epoch := range epochsIn(l.epochs.Entries(), e.base, e.next) {
+		b = listEntry{base: epochEntryMark, next: epoch.Start, size: int64(epoch.Epoch)}.appendTo(b)
+	}
+	return e.appendTo(b)
+}
+
+// allEpochs returns the epochs of all sealed segments, in order.
+func (list *listed) allEpochs() (all []epochs.Entry) {
+	for _, e := range list.sealed {
+		all = append(all, list.epochs[e.base]...)
+	}
+	return all
+}
+
 // readList returns the valid entries of a directory's list.
 func readList(dir *segment.Dir) (listed, error) {
 	b, err := vfs.ReadFile(dir.FS, dir.Path+"/"+SegmentListFile, 1<<30)
@@ -93,11 +122,17 @@ func readList(dir *segment.Dir) (listed, error) {
 
 func parseList(b []byte) listed {
 	list := listed{aborts: map[ids.Offset]int32{}, newest: map[ids.Offset]listedNewest{}, entries: len(b) / listEntrySize}
+	list.epochs = map[ids.Offset][]epochs.Entry{}
 	byBase := map[ids.Offset]listEntry{}
+	var pending []epochs.Entry // of the next segment's entry
 	for ; len(b) >= listEntrySize; b = b[listEntrySize:] {
 		e := listEntry{base: ids.Offset(binary.BigEndian.Uint64(b)), next: ids.Offset(binary.BigEndian.Uint64(b[8:])),
 			size: int64(binary.BigEndian.Uint64(b[16:])), flags: binary.BigEndian.Uint32(b[24:])}
 		if crc32.ChecksumIEEE(b[:listEntrySize-4]) != binary.BigEndian.Uint32(b[listEntrySize-4:]) {
+			continue
+		}
+		if e.base == epochEntryMark {
+			pending = append(pending, epochs.Entry{Epoch: ids.LeaderEpoch(e.size), Start: e.next})
 			continue
 		}
 		if e.base < 0 {
@@ -105,6 +140,9 @@ func parseList(b []byte) listed {
 			continue
 		}
 		delete(list.newest, e.base)
+		isForeign := func(epoch epochs.Entry) bool { return epoch.Start < e.base || epoch.Start >= e.next }
+		list.epochs[e.base] = slices.DeleteFunc(pending, isForeign) // the entry of their segment may be damaged
+		pending = nil
 		if list.aborts[e.base] = int32(max(e.flags&listedAborts, e.flags>>listedCountShift)); e.base < e.next {
 			byBase[e.base] = e
 		}
@@ -183,7 +221,7 @@ func (l *Log) planList() listUpdate {
 	u := listUpdate{list: l.list, version: l.list.version}
 	for i := range l.segs {
 		if e, belongs := l.entryOf(i); belongs {
-			u.data = e.appendTo(u.data)
+			u.data = l.appendEntry(u.data, e)
 		}
 	}
 	return u
@@ -253,7 +291,7 @@ func (l *Log) appendToList(from, to int) {
 	var b []byte
 	for i := from; i < to; i++ {
 		if e, belongs := l.entryOf(i); belongs {
-			b = e.appendTo(b)
+			b = l.appendEntry(b, e)
 		}
 	}
 	if f.version++; !f.mu.TryLock() {
@@ -308,7 +346,8 @@ func (l *Log) withListFile(f func(*segmentList)) {
 	f(list)
 }
 
-// adoptList makes the list that Open has read match the segments. It needs no sync if segments are only added.
+// adoptList makes the list that Open has read match the segments and the history of leader epochs. It needs no sync if
+// only segments or epochs are added.
 func (o *opening) adoptList(list listed) error {
 	l := o.log
 	if l.list != nil && l.list.version > 0 { // the recovery has changed the file
@@ -317,6 +356,7 @@ func (o *opening) adoptList(list listed) error {
 	if list.entries > 0 {
 		l.ensureList().entries = list.entries
 	}
+	complete := len(list.sealed) // the number of segments that need no new entry
 	for i, was := range list.sealed {
 		if i+1 >= len(l.segs) {
 			return l.planList().write()
@@ -326,8 +366,11 @@ func (o *opening) adoptList(list listed) error {
 		if e.flags, was.flags = e.flags&^listedFlushed, was.flags&^listedFlushed; e != was {
 			return l.planList().write()
 		}
+		if !slices.Equal(list.epochs[e.base], epochsIn(l.epochs.Entries(), e.base, e.next)) {
+			complete = min(complete, i)
+		}
 	}
-	l.addToList(len(list.sealed), len(l.segs)-1)
+	l.addToList(complete, len(l.segs)-1)
 	if s := l.segs.active(); s != nil && s.Aborts > 0 && s.Aborts != list.aborts[s.Base] {
 		l.appendToList(len(l.segs)-1, len(l.segs))
 	}

@@ -294,7 +294,8 @@ func TestRecoveredLogDoesNotEndWithMissingRecords(t *testing.T) {
 	l := flushedTieredLog(t)
 	must(t, l.Close(false))
 	list, err := vfs.ReadFile(l.dir.FS, l.dir.Path+"/"+SegmentListFile, 1<<20)
-	must(t, errors.Join(err, writeFile(l.dir.FS, l.dir.Path+"/"+SegmentListFile, list[:2*listEntrySize], true))) // as after a power cut
+	list = list[:4*listEntrySize] // two segments with one epoch each, as after a power cut
+	must(t, errors.Join(err, writeFile(l.dir.FS, l.dir.Path+"/"+SegmentListFile, list, true)))
 	removeEach(t, l, segment.LogSuffix, 10, 20)
 	if l = afterKill(t, l); l.EndOffset() != 10 {
 		t.Fatalf("the log ends at %d, and lacks %v", l.EndOffset(), l.Defects().Of(defects.Hole))

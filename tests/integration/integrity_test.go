@@ -464,3 +464,46 @@ func TestHoleIsFilledAlthoughTheEpochsWereRebuilt(t *testing.T) {
 		c.expectRecords("t", 0)
 	})
 }
+
+// An unclean election began in the segment that the leader has lost, together with its history. The batches after the
+// hole suggest a later start of the new epoch. With that start, broker 2 would keep the dropped records, and join the
+// ISR.
+func TestDroppedRecordsStayDroppedWithoutTheEpochCheckpoint(t *testing.T) {
+	for _, elected := range []int{0, 8, 10} { // the offset at which the new epoch begins
+		for _, isolated := range []bool{true, false} {
+			t.Run(fmt.Sprintf("elected=%d isolated=%v", elected, isolated), func(t *testing.T) {
+				rig.Run(t, func(t *testing.T) { loseTheStartOfAnEpoch(t, elected, isolated) })
+			})
+		}
+	}
+}
+
+func loseTheStartOfAnEpoch(t *testing.T, elected int, isolated bool) {
+	c := startForHole(t, 2, 1)
+	c.produce("t", elected)
+	c.Stop(1)
+	c.produce("t", matrixRecords-elected)
+	c.Stop(2)
+	c.electUncleanly(1, int64(elected))
+	c.produce("t", matrixRecords-elected)
+	removed := []string{fmt.Sprintf("%020d.log", elected/segmentRecords*segmentRecords), "leader-epoch-checkpoint"}
+	if isolated {
+		c.askIsolatedReplica(removed...)
+		c.Must(c.Heal())
+	} else {
+		c.Stop(1)
+		c.removeLocal(1, removed...)
+		c.Restart(1)
+		c.Restart(2)
+	}
+	c.Await(func() error {
+		if c.Logged(holeFilled) > 0 {
+			t.Fatal("the leader has copied the dropped records")
+		}
+		return unless(c.Logged("Committed records are removed") > 0, "broker 2 has not truncated its log")
+	})
+	time.Sleep(time.Minute) // longer than the pause between two attempts
+	if c.Logged(holeFilled) > 0 {
+		t.Fatal("the leader has copied the dropped records after the truncation")
+	}
+}
