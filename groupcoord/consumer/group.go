@@ -24,6 +24,7 @@ type Group struct {
 	classic    int            // number of members that use the classic protocol
 	protocols  map[string]int // number of classic members by supported protocol
 	reconciled int
+	unreleased int // number of members that wait for the partitions of others
 
 	// legacy says that the log has a record of subscription metadata, which Kafka wrote before 4.1. This
 	// record is deleted when the hash is written.

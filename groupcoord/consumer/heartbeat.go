@@ -405,9 +405,21 @@ func (d *draft) mayTake(s *step, next *MemberState, now int64) bool {
 	return true
 }
 
+// intervalOf returns a member's heartbeat interval in ms. The members that wait for partitions have a short one also in a very
+// large group, because their heartbeats cannot always be held.
+func (g *Group) intervalOf(id string, m *MemberState, now int64) int32 {
+	if g.State() == Stable {
+		return g.Interval(true, now)
+	}
+	if _, hasTarget := g.targets[id]; hasTarget && m.Status != MemberUnreleased {
+		return g.Interval(false, now)
+	}
+	return g.ShortInterval(g.unreleased + max(len(g.List)-len(g.targets), 0))
+}
+
 // nothingNew answers an idle heartbeat.
 func (g *Group) nothingNew(m *Member, now int64) Reply {
-	return Reply{Reply: modern.Reply{MemberID: m.ID, Epoch: m.Epoch, Interval: g.Interval(g.State() == Stable, now), Idle: m.Status != MemberUnrevoked}}
+	return Reply{Reply: modern.Reply{MemberID: m.ID, Epoch: m.Epoch, Interval: g.intervalOf(m.ID, &m.MemberState, now), Idle: m.Status != MemberUnrevoked}}
 }
 
 // reply returns the answer to a heartbeat. The answer contains the member's state after the decision.
@@ -415,7 +427,7 @@ func (g *Group) nothingNew(m *Member, now int64) Reply {
 // assignment has changed.
 func (c *change) reply(d *draft, was *MemberState, r *kmsg.ConsumerGroupHeartbeatRequest) Reply {
 	full := r.RebalanceTimeoutMillis != -1 && (r.SubscribedTopicNames != nil || r.SubscribedTopicRegex != nil) && r.Topics != nil
-	out := Reply{Reply: modern.Reply{MemberID: d.ID, Epoch: d.Epoch, Interval: c.g.Interval(c.g.State() == Stable, c.ctx.Now)}}
+	out := Reply{Reply: modern.Reply{MemberID: d.ID, Epoch: d.Epoch, Interval: c.g.intervalOf(d.ID, &d.MemberState, c.ctx.Now)}}
 	if r.MemberEpoch == modern.EpochJoin || full || d.remind || !d.Assigned.equal(was.Assigned) {
 		out.Assigned, out.Assignment = d.Assigned, true
 	}

@@ -347,6 +347,12 @@ func (g *Group) setMemberState(m *Member, to MemberState) {
 			g.History.MemberReady(m.ID)
 		}
 	}
+	if old.Status == MemberUnreleased {
+		g.unreleased--
+	}
+	if to.Status == MemberUnreleased {
+		g.unreleased++
+	}
 	if !to.Assigned.equal(old.Assigned) {
 		m.sentOn = 0
 	}

@@ -137,12 +137,15 @@ func (g *Group[M]) EarliestAssignment(now int64) int64 {
 const beatsPerSecond = 5000
 
 // RebalanceInterval returns the heartbeat interval during a rebalance, in ms.
-func (g *Group[M]) RebalanceInterval() int32 {
+func (g *Group[M]) RebalanceInterval() int32 { return g.ShortInterval(len(g.List)) }
+
+// ShortInterval returns the shortest heartbeat interval, in ms, that this number of members may use at the same time.
+func (g *groupState) ShortInterval(members int) int32 {
 	own := g.Settings().HeartbeatInterval
 	if g.table.rules.RebalanceInterval <= 0 {
 		return own
 	}
-	return min(own, max(g.table.rules.RebalanceInterval, int32(len(g.List)*1000/beatsPerSecond)))
+	return min(own, max(g.table.rules.RebalanceInterval, int32(members*1000/beatsPerSecond)))
 }
 
 // Interval returns the heartbeat interval in ms. The interval is short during a rebalance and for some
