@@ -168,6 +168,20 @@ func TestAJoinToALargeGroupTakesFewAppends(t *testing.T) {
 		if n := h.log.Appends(0) + h.log.Appends(1) - before; n > members/maxReleased+12 {
 			t.Fatalf("%d appends", n)
 		}
+
+		// A second join follows before the others have reached the epoch of the first, so they skip that epoch.
+		for _, id := range []string{"assigned at once", "pending"} {
+			(&consumerClient{h: h, id: id}).send(&line{})
+			synctest.Wait()
+		}
+		if all[1].heartbeat(nil); all[1].epoch != epoch+1 {
+			t.Errorf("a member has reached epoch %d while an assignment was pending", all[1].epoch)
+		}
+		h.clock.Advance(1_000)
+		synctest.Wait()
+		if all[1].heartbeat(nil); all[1].epoch != epoch+3 {
+			t.Errorf("the member ends in epoch %d", all[1].epoch)
+		}
 	})
 }
 

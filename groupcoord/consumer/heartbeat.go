@@ -192,8 +192,22 @@ func idle(g *Group, m *Member, b *HeartbeatRequest) bool {
 	return r.MemberEpoch == m.Epoch && m.Epoch > 0 && m.Classic == nil &&
 		(r.InstanceID == nil || modern.Same(r.InstanceID, m.Instance)) && r.RackID == nil && r.RebalanceTimeoutMillis == -1 &&
 		r.SubscribedTopicNames == nil && r.SubscribedTopicRegex == nil && r.ServerAssignor == nil &&
-		m.ClientID == b.ClientID && m.Host == b.Host &&
-		g.Epoch == g.AssignmentEpoch && g.hashKnown() && (m.reconciledTo(g.AssignmentEpoch) || m.settled)
+		m.ClientID == b.ClientID && m.Host == b.Host && (g.isCurrent(m) || g.skipsEpoch(m))
+}
+
+// isCurrent reports whether the group needs no assignment, and the member can take no step.
+func (g *Group) isCurrent(m *Member) bool {
+	return g.Epoch == g.AssignmentEpoch && g.hashKnown() && (m.reconciledTo(g.AssignmentEpoch) || m.settled)
+}
+
+// skipsEpoch reports whether a member of a very large group has its target, and may wait for the next assignment. During a
+// rolling deployment, every member would otherwise write a record for every assignment.
+func (g *Group) skipsEpoch(m *Member) bool {
+	sameTopic := func(has OwnedTopic, target assignor.TopicPartitions) bool {
+		return has.Topic == target.Topic && slices.Equal(has.Partitions, target.Partitions)
+	}
+	return g.IsVeryLarge() && g.Epoch > g.AssignmentEpoch && m.Status == MemberStable &&
+		slices.EqualFunc(m.Assigned, g.targets[m.ID].assignment, sameTopic)
 }
 
 // admit returns a draft of the member, or of a new member, and checks the member's epoch.

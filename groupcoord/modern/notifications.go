@@ -5,6 +5,9 @@ package modern
 // reach the new epoch when their held heartbeats end, which spreads their records over a heartbeat interval.
 const notifyAllLimit = 1000
 
+// IsVeryLarge reports whether the members whose partitions stay are in no hurry to reach a new epoch.
+func (g *Group[M]) IsVeryLarge() bool { return len(g.List) > notifyAllLimit }
+
 // Notify records that the member's next heartbeat will have a new answer.
 func (m *Member) Notify() {
 	if !m.notified {
@@ -15,7 +18,7 @@ func (m *Member) Notify() {
 
 // NotifyAll records that the next heartbeat of each member may have a new answer.
 func (g *Group[M]) NotifyAll() {
-	if len(g.List) > notifyAllLimit {
+	if g.IsVeryLarge() {
 		return
 	}
 	for _, m := range g.List {
