@@ -31,7 +31,9 @@ func (n *node) crash(lost loss) {
 	n.s.log("broker %d crashes with loss %d", n.id, lost)
 	n.lostTail = lost != nothing
 	if lost == unsyncedData {
-		n.kill(n.disk.CrashClone(0, n.s.rnd))
+		disk := n.disk.CrashClone(0, n.s.rnd)
+		n.s.checker.keepsTruncations(n, disk)
+		n.kill(disk)
 		return
 	}
 	n.kill(nil)

@@ -149,6 +149,9 @@ const (
 	ReplacedLeaderProbed
 	HeldWrite
 	WriteWithoutLease
+	WriteBack
+	BlackoutAfterTruncation
+	BlackoutWithStaleRival
 	faultCount
 )
 
@@ -160,7 +163,10 @@ var faultNames = [faultCount]string{"a message stalls", "a connection breaks", "
 	"eligible leader replicas are turned on", "all brokers fail at once", "a link is slow", "a process is starved", "metadata arrives late", "all controllers are down",
 	"an operator elects another leader", "a broker gives up a request to the controller", "a slow leader is replaced",
 	"a leader that stalls or lacks links is replaced", "a replaced leader gets requests", "a write with acks=1 is held",
-	"a leader without a lease acknowledges a write"}
+	"a leader without a lease acknowledges a write", "the kernel writes dirty files",
+	"all brokers fail after the leader has truncated its log",
+	"all brokers fail while a replica has a later epoch at a committed offset",
+}
 
 func (f Fault) String() string { return faultNames[f] }
 
@@ -196,6 +202,8 @@ func (s *simulation) scheduleFaults() {
 		{p.fullDisks, 2000, 10_000, func() { s.fillDisk(s.victim()) }},
 		{p.lostDisks, 3000, 15_000, func() { s.loseDisk(s.victim()) }},
 		{p.blackouts, 5000, 15_000, s.blackout},
+		{p.divergence, 2000, 6000, s.diverge},
+		{p.writeBacks, 100, 1500, func() { s.writeBack(s.victim()) }},
 		{p.clockJumps, 2000, 12_000, s.setClocks},
 		{s.cfg.Tiered, 5000, 20_000, s.loseStore},
 	} {
@@ -260,6 +268,7 @@ func (s *simulation) cutPower(n *node) {
 	if s.plan.flushed {
 		s.checker.keepsCommitted(n, disk)
 	}
+	s.checker.keepsTruncations(n, disk)
 	n.kill(disk)
 	s.after(s.between(10, 6000), n.boot)
 }

@@ -19,7 +19,8 @@ import (
 //   - the high watermark and the last stable offset never fall while a process leads in one epoch;
 //   - a batch below any high watermark is the same on every replica, and never changes;
 //   - remote storage has the committed batches from each replica's log start to its local start, in the replica's epochs;
-//   - a leader of the latest epoch has every committed batch;
+//   - a leader of the latest epoch has every committed batch. This also holds after all replicas have crashed,
+//     because the faults always leave one complete replica, which takes part in the recovery;
 //   - a leader of the latest epoch has no record whose deletion was confirmed, except after all replicas have failed;
 //   - an acknowledged batch (acks=all) is committed at the offset that the producer was told;
 //   - consumers read only committed batches, and with isolation.level read_committed no batch after the first
@@ -28,7 +29,7 @@ import (
 //     repeated marker has the same result.
 //
 // The file isr_invariants.go contains the invariants of the ISR and of the partition's epochs, flushed.go
-// that of flush.messages=1, and replaced_leaders.go that of a leader with a successor.
+// that of flush.messages=1, power_cuts.go that of truncations, and replaced_leaders.go that of a leader with a successor.
 type checker struct {
 	s            *simulation
 	partitions   map[partitionID]*history
@@ -57,6 +58,9 @@ type history struct {
 	// recovering is true from the election of the last known leader until this leader knows that it leads.
 	recovering bool
 	replicas   map[ids.NodeID]*replicaState
+
+	// latestEpochs has the last epoch with batches in each replica's log, and its first offset, also while the broker is down.
+	latestEpochs map[ids.NodeID]ids.OffsetAndEpoch
 
 	replacements []replacement
 	unreplicated []unreplicatedAck
@@ -127,6 +131,8 @@ type replicaState struct {
 	stable        ids.Offset // the last stable offset
 	compared      ids.Offset // up to this offset, the log was compared with history.committed
 	localStart    ids.Offset // up to this offset, remote storage was compared with it
+	end           ids.Offset
+	hasTruncated  bool
 }
 
 func newChecker(s *simulation) *checker {
@@ -136,7 +142,8 @@ func newChecker(s *simulation) *checker {
 func (c *checker) history(id partitionID) *history {
 	h := c.partitions[id]
 	if h == nil {
-		h = &history{open: map[int64]transaction{}, replicas: map[ids.NodeID]*replicaState{}}
+		h = &history{open: map[int64]transaction{}, replicas: map[ids.NodeID]*replicaState{},
+			latestEpochs: map[ids.NodeID]ids.OffsetAndEpoch{}}
 		c.partitions[id] = h
 	}
 	return h
@@ -191,8 +198,8 @@ func (c *checker) replica(n *node, tp ids.TopicPartition, p *replica.Partition, 
 	if leads && st.leads && st.epoch == leader.Epoch && (hw < st.highWatermark || stable < st.stable) {
 		fail("broker %d, %v: in leader epoch %d, the high watermark goes from %d to %d, and the last stable offset from %d to %d", n.id, tp, leader.Epoch, st.highWatermark, hw, st.stable, stable)
 	}
-	if leads && (!st.leads || st.epoch != leader.Epoch) && c.latestEpoch(id) == leader.Epoch && end < h.end() {
-		fail("broker %d leads %v in epoch %d with a log that ends at %d; batches up to %d are committed", n.id, tp, leader.Epoch, end, h.end())
+	if leads && (!st.leads || st.epoch != leader.Epoch) && c.latestEpoch(id) == leader.Epoch {
+		h.checkNewLeader(n, log, leader.Epoch)
 	}
 	if leads && c.latestEpoch(id) == leader.Epoch {
 		if start < h.deleted {
@@ -201,8 +208,13 @@ func (c *checker) replica(n *node, tp ids.TopicPartition, p *replica.Partition, 
 		h.recovering, h.start = false, max(h.start, start)
 	}
 	st.epoch, st.leads, st.highWatermark, st.stable = leader.Epoch, leads, hw, stable
+	h.noteLogEnd(n, st, log)
+	committed := h.end()
 	if st.compared = min(st.compared, end); st.compared < hw {
 		c.compare(n, tp, h, log, st, hw)
+	}
+	if h.end() > committed {
+		c.s.strikeAtDivergence(n, id, tp)
 	}
 	if local := log.LocalStartOffset(); local != st.localStart {
 		c.remoteBatches(n, id, log.EpochHistory(), max(start, h.deletable, st.localStart), local)
@@ -211,6 +223,23 @@ func (c *checker) replica(n *node, tp ids.TopicPartition, p *replica.Partition, 
 	c.hasCommitted(n, id, end)
 	if leads && n.open && c.mustKnow(n, p, h) {
 		c.probeReplaced(n, p, end)
+	}
+}
+
+// checkNewLeader checks that a leader has every committed batch. The length of its log does not show that: an unclean
+// recovery may have elected a log that is long enough, but has other batches.
+func (h *history) checkNewLeader(n *node, log *partlog.Log, epoch ids.LeaderEpoch) {
+	if end := log.EndOffset(); end < h.end() {
+		fail("broker %d leads %v in epoch %d with a log that ends at %d; batches up to %d are committed",
+			n.id, log.TP(), epoch, end, h.end())
+	}
+	if h.end() <= max(log.LocalStartOffset(), h.start) {
+		return
+	}
+	last := h.committed[len(h.committed)-1]
+	if own, _ := log.EpochForOffset(last.next - 1); own != last.epoch {
+		fail("broker %d leads %v in epoch %d with a batch of epoch %d in the place of the committed %+v",
+			n.id, log.TP(), epoch, own, last)
 	}
 }
 
@@ -266,6 +295,14 @@ func (h *history) find(base ids.Offset) batchRef {
 func readBatches(log *partlog.Log, from, to ids.Offset) (out []batchRef, err error) {
 	err = eachBatch(log, from, to, func(v batch.View) { out = append(out, refOf(v)) })
 	return out, err
+}
+
+func mustReadBatches(n *node, log *partlog.Log, from, to ids.Offset) []batchRef {
+	batches, err := readBatches(log, from, to)
+	if err != nil {
+		fail("broker %d, %v: %v", n.id, log.TP(), err)
+	}
+	return batches
 }
 
 // eachBatch calls f for every batch of a log between two offsets.

@@ -141,7 +141,7 @@ func (n *node) boot() {
 	n.s.log("broker %d starts, clean %v", n.id, logs.CleanShutdown())
 	n.fetchMetadata()
 	n.tasks.Go(n.join)
-	n.every(5000, n.checkpoint)
+	n.every(n.s.plan.checkpointEvery, n.checkpoint)
 	n.every(500, n.readDamaged)
 }
 

@@ -14,6 +14,7 @@ type plan struct {
 	delay                  float64 // mean delay of a message
 	stalls, resets, late   float64 // probabilities per message
 	produceEvery           int64   // longest pause of a producer between two batches
+	checkpointEvery        int64   // replica.high.watermark.checkpoint.interval.ms
 	longestPause           int64   // of a process
 	longestCut             int64   // between a broker and the controller
 	survive                float64 // probability that an unsynced block survives a power cut
@@ -44,6 +45,10 @@ type faultKinds struct {
 	blackouts bool
 	// atJoins means that faults also strike at the moment when a leader proposes a larger ISR.
 	atJoins bool
+	// divergence means that the logs of the replicas often differ, and that all brokers may fail at such a moment.
+	divergence bool
+	// writeBacks means that unsynced data reaches the disks from time to time.
+	writeBacks bool
 }
 
 // timeouts are the settings by which failures are noticed, in ms.
@@ -72,7 +77,7 @@ func (s *simulation) drawPlan() {
 		brokers: int(s.between(3, 5)), topics: 1, parts: int(s.between(1, 3)), delay: oneOf(s, 0.3, 1, 5),
 		produceEvery: s.between(20, 300), survive: oneOf(s, 0, 0.5, 1), longestPause: 8000, longestCut: 8000, noticed: 0.7, batchRecords: 4,
 		segmentBytes: "1048576", indexEvery: "4096", fetchBytes: "1048576", fetchers: "1", timeouts: shortTimeouts,
-		transactions: s.cfg.Transactions, flushed: s.cfg.Flushed, deletions: s.chance(0.4),
+		transactions: s.cfg.Transactions, flushed: s.cfg.Flushed, deletions: s.chance(0.4), checkpointEvery: 5000,
 	}
 	p := &s.plan
 	p.clockDrift = s.chance(0.3)
@@ -112,7 +117,7 @@ func (s *simulation) drawSizes() {
 // never found to be slow. So half of the seeds have only a few kinds.
 var themes = []func(*simulation, *plan){
 	manyFaults, flushedLogs, slowBrokers, upgradeToELR, lossesAtJoins, blackouts,
-	impairedBrokers, manyFaults, quickElections, manyFaults, lastReplicas, compactedLogs,
+	impairedBrokers, manyFaults, quickElections, divergingLogs, lastReplicas, compactedLogs,
 }
 
 func manyFaults(s *simulation, p *plan) {
@@ -157,7 +162,7 @@ func upgradeToELR(s *simulation, p *plan) {
 // waits only seconds for it. TestCase2And4Blackout has them.
 func blackouts(s *simulation, p *plan) {
 	manyFaults(s, p)
-	p.blackouts = true
+	p.blackouts, p.writeBacks = true, true
 	p.failovers, p.outages, p.damage = false, false, false
 }
 
@@ -188,6 +193,15 @@ func quickElections(s *simulation, p *plan) {
 	p.elections, p.partitioned = true, true
 	p.plainAcks = 1
 	p.late = oneOf(s, 0, 0.01)
+}
+
+// divergingLogs has no stalled messages, because a recovery waits only seconds for some replicas. It has no producer without
+// idempotence, which would append in every leader epoch.
+func divergingLogs(s *simulation, p *plan) {
+	p.divergence, p.writeBacks = true, true
+	p.powerCuts = s.chance(0.3)
+	p.brokers, p.parts, p.stalls, p.plainAcks = 3, 1, 0, 0
+	p.checkpointEvery = oneOf[int64](s, 5000, 60_000)
 }
 
 // lastReplicas shrinks ISRs to their leaders, which may then lose power.
