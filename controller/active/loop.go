@@ -288,16 +288,21 @@ func (c *Controller) run() {
 			return
 		}
 		now := c.now()
-		if now-due > maxDelay && c.core.sessions != nil {
-			c.core.sessions.Restart(now) // the process was paused, and has not read the heartbeats that arrived in the meantime
-		}
-		next := c.core.tick(now)
-		due = min(max(next, now), now+time.Hour.Milliseconds())
+		due = c.core.endTurn(due, now)
 		timer.Reset(time.Duration(due-now) * time.Millisecond)
 		slept, end := awake.Sub(asleep), time.Now()
 		c.core.metrics.idle.add(slept, end.Sub(awake))
 		asleep = end
 	}
+}
+
+// endTurn runs the periodic tasks after the events of one turn of the loop. It takes the time for which the loop's timer
+// was set, and returns the next one.
+func (c *core) endTurn(due, now int64) (next int64) {
+	if now-due > maxDelay && c.sessions != nil {
+		c.sessions.Restart(now) // the process was paused, and has not read the heartbeats that arrived in the meantime
+	}
+	return min(max(c.tick(now), now), now+time.Hour.Milliseconds())
 }
 
 // handle runs one event and measures its duration.
