@@ -30,6 +30,7 @@ type step struct {
 // controller is the active controller and the metadata log. Records are committed some ms after they
 // are appended. A failover loses the records that are not committed. It replaces controller/active and the quorum:
 // the decisions are the real ones, but two controllers never overlap, none shares a node with a broker, and none resigns.
+// Plans with combined nodes have all that (combined_nodes.go).
 type controller struct {
 	s         *simulation
 	node      decide.Node
@@ -41,12 +42,15 @@ type controller struct {
 	term      int   // counts failovers
 	down      bool  // no controller is active
 	cause     cause // of the running decision
+	// causes has the cause of each batch that a combined node has appended, by its first offset.
+	causes map[ids.OffsetAndEpoch]cause
 }
 
 func newController(s *simulation, settings map[string]string) *controller {
 	values := resolve(settings, map[string]string{"node.id": "100", "process.roles": "controller", "controller.listener.names": "C", "listeners": "C://:9093", "controller.quorum.voters": "100@c:9093"})
 	c := &controller{s: s, rnd: rand.New(rand.NewPCG(s.cfg.Seed, 100)), next: 1,
-		node: decide.Node{ID: controllerID, Incarnation: ids.UUID{100}, ClusterID: "sim", Config: values}}
+		causes: map[ids.OffsetAndEpoch]cause{},
+		node:   decide.Node{ID: controllerID, Incarnation: ids.UUID{100}, ClusterID: "sim", Config: values}}
 	c.steps = []step{{image: image.Empty()}}
 	c.committed = 1
 	c.sessions = decide.NewSessions(image.Empty(), s.plan.session, 0)
@@ -80,7 +84,10 @@ func (c *controller) env() *decide.Env {
 // do calls the function `command`, which returns a decision, and appends the records of this decision.
 // The function `reply` runs when the records are committed.
 func (c *controller) do(command func(*decide.Env) (decide.Decision, error), reply func(kmsg.Response, error)) {
-	if c.down {
+	if n := c.s.activeNode(); n != nil {
+		n.controller.do(command, reply)
+	}
+	if c.down || c.s.plan.combined {
 		return
 	}
 	c.cause = planned
@@ -139,6 +146,7 @@ func (c *controller) topic(id ids.TopicID) string {
 func (c *controller) commit(end int) {
 	for c.committed < end {
 		st := c.steps[c.committed]
+		c.s.checker.noteSessions(c.committedImage(), st)
 		c.committed++
 		c.s.checker.noteReplacements(st)
 		st.reply()
@@ -208,7 +216,13 @@ func (c *controller) processEnded(id ids.NodeID, epoch int64) {
 
 // handle makes the controller's decision about a request of a broker.
 func (c *controller) handle(req kmsg.Request, reply func(kmsg.Response, error)) {
-	c.do(func(e *decide.Env) (decide.Decision, error) {
+	c.do(c.commandFor(req), func(resp kmsg.Response, err error) {
+		reply(withMetadataOffset(resp, c.committedImage()), err)
+	})
+}
+
+func (c *controller) commandFor(req kmsg.Request) func(*decide.Env) (decide.Decision, error) {
+	return func(e *decide.Env) (decide.Decision, error) {
 		switch r := req.(type) {
 		case *kmsg.BrokerRegistrationRequest:
 			return decide.RegisterBroker(e, r)
@@ -226,12 +240,15 @@ func (c *controller) handle(req kmsg.Request, reply func(kmsg.Response, error)) 
 			return decide.AlterPartitionReassignments(e, r)
 		}
 		panic("unexpected request")
-	}, func(resp kmsg.Response, err error) {
-		if r, ok := resp.(*kmsg.BrokerHeartbeatResponse); ok {
-			extensions.MetadataOffsetTag.Set(&r.UnknownTags, int64(c.committedImage().Provenance.Last.Offset))
-		}
-		reply(resp, err)
-	})
+	}
+}
+
+// withMetadataOffset adds the offset of the committed metadata to the response to a heartbeat.
+func withMetadataOffset(resp kmsg.Response, committed *image.Image) kmsg.Response {
+	if r, ok := resp.(*kmsg.BrokerHeartbeatResponse); ok {
+		extensions.MetadataOffsetTag.Set(&r.UnknownTags, int64(committed.Provenance.Last.Offset))
+	}
+	return resp
 }
 
 // heartbeat takes the steps of controller/api/63_broker_heartbeat.go.

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"time"
 
+	"github.com/gregorbroker/gregor/controller/active"
+	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -32,7 +34,8 @@ func (c *controllerClient) Do(ctx context.Context, req kmsg.Request) (kmsg.Respo
 	}
 	for ctx.Err() == nil {
 		resp, err := c.try(ctx, req)
-		if !errors.Is(err, errDisconnected) && !errors.Is(err, kerr.NotController) {
+		isNotController := errors.Is(err, kerr.NotController) || errors.Is(err, active.ErrNotController)
+		if !isNotController && !errors.Is(err, errDisconnected) {
 			return resp, err
 		}
 		c.n.tasks.Sleep(ctx.Done(), nil, retryBackoff)
@@ -43,32 +46,67 @@ func (c *controllerClient) Do(ctx context.Context, req kmsg.Request) (kmsg.Respo
 
 // try sends one copy of a request.
 func (c *controllerClient) try(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-	s, id, active := c.n.s, c.n.id, c.n.s.controller
-	sentAt, term, connection, broken := s.now, active.term, c.connection, c.broken
+	s, id, to := c.n.s, c.n.id, c.n.knownController()
+	if to.Leader == ids.NoNode {
+		return nil, kerr.NotController
+	}
+	sentAt, connection, broken := s.now, c.connection, c.broken
 	var resp kmsg.Response
 	err := errDisconnected
 	waiting, answered := context.WithCancel(ctx)
 	defer answered()
 	reply := func(r kmsg.Response, e error) {
-		s.send(controllerID, id, func() {
+		s.send(to.Leader, id, func() {
 			resp, err = r, e
 			answered()
 		})
 	}
 	held := s.mayBreakConnection(func() { c.drop(connection) })
-	s.sendLater(held, id, controllerID, func() {
+	if s.plan.combined && to.Leader != id {
+		held += s.delayOf(s.node(to.Leader).lateRequests)
+	}
+	s.sendLater(held, id, to.Leader, func() {
 		c.newest = max(c.newest, connection)
-		if isLate := s.now-sentAt > maxTransit || term < active.term || connection < c.newest; isLate {
+		if isLate := s.now-sentAt > maxTransit || connection < c.newest; isLate {
 			reply(nil, kerr.NotController)
 			return
 		}
-		active.handle(req, reply)
+		s.deliver(to, req, reply)
 	})
 	c.n.tasks.Sleep(waiting.Done(), broken, 0)
 	if errors.Is(err, errDisconnected) {
 		c.drop(connection)
 	}
 	return resp, err
+}
+
+// knownController returns the controller to which a broker sends its requests, or NoNode.
+func (n *node) knownController() ids.LeaderAndEpoch {
+	if n.member != nil {
+		return n.member.replica.Core().LeaderAndEpoch()
+	}
+	return ids.LeaderAndEpoch{Leader: controllerID, Epoch: ids.LeaderEpoch(n.s.controller.term)}
+}
+
+// deliver gives a request to a controller, unless it was meant for an earlier epoch.
+func (s *simulation) deliver(to ids.LeaderAndEpoch, req kmsg.Request, reply func(kmsg.Response, error)) {
+	if !s.plan.combined {
+		if int(to.Epoch) < s.controller.term {
+			reply(nil, kerr.NotController)
+			return
+		}
+		s.controller.handle(req, reply)
+		return
+	}
+	switch n := s.node(to.Leader); {
+	case !n.up() && n.hostIsDown:
+	case !n.up():
+		reply(nil, errDisconnected)
+	case to.Epoch < n.controller.leader.Epoch:
+		reply(nil, kerr.NotController)
+	default:
+		n.controller.handle(req, reply)
+	}
 }
 
 // drop ends a connection and its pending requests, unless it has ended already.

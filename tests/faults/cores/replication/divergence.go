@@ -14,8 +14,7 @@ import (
 // and each appends batches that the next one may lack.
 func (s *simulation) diverge() {
 	n := s.victim()
-	apart := s.across(func(i, j int) bool { return (s.nodes[i] == n) != (s.nodes[j] == n) })
-	s.blockFor(apart, s.between(500, 5000))
+	s.isolate(n, s.between(500, 5000))
 	at := int64(0)
 	for range s.between(1, 5) {
 		at += s.between(50, 500)

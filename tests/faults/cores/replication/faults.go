@@ -9,6 +9,7 @@ import (
 	"github.com/gregorbroker/gregor/controller/decide"
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/vfs"
 	"github.com/gregorbroker/gregor/tests/faults/cores/cuts"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -16,15 +17,12 @@ import (
 // build starts the cluster, creates the topics, and starts the clients and the faults.
 func (s *simulation) build() {
 	s.controller = newController(s, clusterSettings)
-	mv := image.LatestMetadataVersion
 	s.controller.decide(func(e *decide.Env) (decide.Decision, error) {
-		levels := slices.DeleteFunc(image.DefaultFeatureLevels(mv), func(l image.NamedLevel) bool {
-			return (s.plan.upgrade || s.cfg.WithoutELR) && l.Name == image.ELRVersionFeature
-		})
-		return decide.Activate(e, decide.NewBootstrap(mv, levels, nil, "simulation"), false), nil
+		return decide.Activate(e, s.bootstrap(), false), nil
 	})
 	for i := range s.plan.brokers {
 		n := &node{s: s, id: ids.NodeID(i + 1), dir: ids.DirectoryID{0: byte(i + 1), 15: 1}}
+		n.metadataDisk = vfs.NewMem()
 		n.format()
 		s.nodes = append(s.nodes, n)
 	}
@@ -36,7 +34,9 @@ func (s *simulation) build() {
 			n.boot()
 		}
 	})
-	s.after(0, s.controller.tick)
+	if !s.plan.combined {
+		s.after(0, s.controller.tick)
+	}
 	s.play(20_000, func() bool {
 		for _, n := range s.nodes {
 			if !n.open {
@@ -70,6 +70,15 @@ func (s *simulation) build() {
 	if s.plan.upgrade {
 		s.after(s.between(10_000, 40_000), s.upgrade)
 	}
+}
+
+// bootstrap returns the first records of the cluster.
+func (s *simulation) bootstrap() decide.Bootstrap {
+	mv := image.LatestMetadataVersion
+	levels := slices.DeleteFunc(image.DefaultFeatureLevels(mv), func(l image.NamedLevel) bool {
+		return (s.plan.upgrade || s.cfg.WithoutELR) && l.Name == image.ELRVersionFeature
+	})
+	return decide.NewBootstrap(mv, levels, nil, "simulation")
 }
 
 func (s *simulation) addProducer(p *producer, tp ids.TopicPartition) {
@@ -152,6 +161,11 @@ const (
 	WriteBack
 	BlackoutAfterTruncation
 	BlackoutWithStaleRival
+	ActiveNodeFault
+	DeposedControllerAsked
+	BackdatedSessionEnded
+	ResignedInsteadOfFencing
+	ResignedForSlowLink
 	faultCount
 )
 
@@ -166,6 +180,9 @@ var faultNames = [faultCount]string{"a message stalls", "a connection breaks", "
 	"a leader without a lease acknowledges a write", "the kernel writes dirty files",
 	"all brokers fail after the leader has truncated its log",
 	"all brokers fail while a replica has a later epoch at a committed offset",
+	"the combined node of the active controller fails", "a deposed controller decides on a heartbeat",
+	"a backdated session ends", "a controller resigns instead of fencing the other voters",
+	"a controller resigns because its link is slow",
 }
 
 func (f Fault) String() string { return faultNames[f] }
@@ -202,6 +219,8 @@ func (s *simulation) scheduleFaults() {
 		{p.fullDisks, 2000, 10_000, func() { s.fillDisk(s.victim()) }},
 		{p.lostDisks, 3000, 15_000, func() { s.loseDisk(s.victim()) }},
 		{p.blackouts, 5000, 15_000, s.blackout},
+		{p.activeNodeFaults, 2000, 7000, s.strikeActiveNode},
+		{p.slowActiveNode, 10_000, 25_000, s.slowActiveNode},
 		{p.divergence, 2000, 6000, s.diverge},
 		{p.writeBacks, 100, 1500, func() { s.writeBack(s.victim()) }},
 		{p.clockJumps, 2000, 12_000, s.setClocks},
@@ -325,6 +344,11 @@ func (s *simulation) partition() {
 	default:
 		s.halves()
 	}
+}
+
+// isolate blocks the messages between a node and all other nodes. Clients still reach it.
+func (s *simulation) isolate(n *node, ms int64) {
+	s.blockFor(s.across(func(i, j int) bool { return (s.nodes[i] == n) != (s.nodes[j] == n) }), ms)
 }
 
 // ring places the brokers on a circle, on which each broker reaches only its neighbours.

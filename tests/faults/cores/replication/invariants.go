@@ -29,7 +29,8 @@ import (
 //     repeated marker has the same result.
 //
 // The file isr_invariants.go contains the invariants of the ISR and of the partition's epochs, flushed.go
-// that of flush.messages=1, power_cuts.go that of truncations, and replaced_leaders.go that of a leader with a successor.
+// that of flush.messages=1, power_cuts.go that of truncations, session_invariants.go those of sessions and leases, and
+// replaced_leaders.go that of a leader with a successor.
 type checker struct {
 	s            *simulation
 	partitions   map[partitionID]*history
@@ -169,6 +170,7 @@ func (c *checker) check() {
 		if !n.running() {
 			continue
 		}
+		c.checkLease(n)
 		for _, tp := range c.s.plan.partitions() {
 			if log, _, open := n.logs.Partition(tp); open {
 				if p, err := n.replicas.Get(tp); err == nil {

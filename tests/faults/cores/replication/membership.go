@@ -2,6 +2,7 @@ package replication
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/gregorbroker/gregor/broker/lifecycle"
@@ -10,14 +11,19 @@ import (
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
-// newLifecycle returns the real manager of registration and heartbeats. Unlike a node, it never gives up its registration,
-// and does not ask for its session, which the controller takes from the plan.
+// newLifecycle returns the real manager of registration and heartbeats. Unlike a node, it never gives up its registration.
+// It asks for its session only in a plan with combined nodes, because the other controller takes that from the plan.
 func (n *node) newLifecycle(previousEpoch int64) *lifecycle.Manager {
 	ms := func(n int64) time.Duration { return time.Duration(n) * time.Millisecond }
 	p := &n.s.plan
+	features := image.SupportedFeatures()
+	if p.combined && p.session < p.fullSession {
+		asked := image.VersionRange{Feature: extensions.SessionFeature, Max: int16(p.session)}
+		features = append(slices.Clip(features), asked)
+	}
 	return lifecycle.New(lifecycle.Options{
 		Node: n.id, ClusterID: "sim", Incarnation: n.incarnation, PreviousEpoch: previousEpoch,
-		Endpoints: []image.Endpoint{{Name: "P", Host: "b", Port: uint16(n.id)}}, Features: image.SupportedFeatures(),
+		Endpoints: []image.Endpoint{{Name: "P", Host: "b", Port: uint16(n.id)}}, Features: features,
 		Directories:       []ids.DirectoryID{n.dir},
 		HeartbeatInterval: ms(p.heartbeat), SessionTimeout: ms(p.fullSession), HeartbeatTimeout: ms(p.session / 2), RegistrationTimeout: time.Hour,
 		Controller: n.client, Logs: n.replicas, Leader: n.replicas, Links: n.brokenLinks, Tasks: n.tasks, Logger: n.logger(),

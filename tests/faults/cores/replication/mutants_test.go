@@ -103,6 +103,23 @@ var mutants = []mutant.Mutant{
 		File: "broker/replica/list_offsets.go",
 		Old:  "o.Isolation == LogEnd && !o.AnyReplica",
 		New:  "o.Isolation == LogEnd && (MUTANT || !o.AnyReplica)"}}},
+	{Name: "a session is backdated too far", Edits: []mutant.Edit{{ // as if no heartbeat followed the last fetch
+		File: "controller/decide/broker_sessions.go",
+		Old:  "s.contact-3*quarter))\n",
+		New:  "s.contact-3*quarter))\n	if MUTANT {\n		s.contact = fetched - quarter\n	}\n"}}},
+	{Name: "a deposed controller answers heartbeats", Edits: []mutant.Edit{{
+		File: "controller/active/requests.go",
+		Old:  "	case err == nil:\n",
+		New: "	case err == nil && MUTANT && len(d.Records) == 0 && len(c.queue) > 0 && now-c.queue[0].at > 500:\n" +
+			"		reply(d.Reply, nil)\n	case err == nil:\n"}}},
+	{Name: "a paused controller answers without a new record", Edits: []mutant.Edit{{
+		File: "controller/active/requests.go",
+		Old:  "if c.epoch != notLeading && now-c.lastAppend >",
+		New:  "if !MUTANT && c.epoch != notLeading && now-c.lastAppend >"}}},
+	{Name: "a controller fences the other voters instead of resigning", Edits: []mutant.Edit{{
+		File: "controller/health/slow_controller.go",
+		Old:  "	if isAboutToFence && c.missesMostVoters(",
+		New:  "	if !MUTANT && isAboutToFence && c.missesMostVoters("}}},
 	allowedWhileSteppingDown("AckUnreplicated"),
 	allowedWhileSteppingDown("ReportEnd"),
 	allowedWhileSteppingDown("Destroy"),

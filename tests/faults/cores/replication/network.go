@@ -28,6 +28,10 @@ func (s *simulation) send(from, to ids.NodeID, deliver func()) { s.sendLater(0, 
 
 // sendLater is send, with an additional delay in ms.
 func (s *simulation) sendLater(delay int64, from, to ids.NodeID, deliver func()) {
+	if from == to { // the broker and the controller of a combined node
+		s.after(delay, deliver)
+		return
+	}
 	delay += int64(s.rnd.ExpFloat64() * s.plan.delay)
 	for _, n := range s.nodes {
 		if n.id == from && to != clientID || n.id == to && from != clientID {

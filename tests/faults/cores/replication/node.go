@@ -28,7 +28,10 @@ type node struct {
 	dir   ids.DirectoryID
 	drift drift
 
-	slowLink, lateMetadata slowness
+	// metadataDisk has the metadata log, in a plan with combined nodes.
+	metadataDisk *vfs.Mem
+
+	slowLink, lateMetadata, lateRequests slowness
 
 	// The fields below belong to one process.
 
@@ -36,6 +39,8 @@ type node struct {
 	replicas    *replica.Manager
 	lifecycle   *lifecycle.Manager
 	client      *controllerClient
+	member      *member         // nil unless the plan has combined nodes
+	controller  *nodeController // likewise
 	logs        *logdir.Set
 	tasks       *tasks
 	sessions    *fetchsession.Cache
@@ -44,6 +49,7 @@ type node struct {
 	fetching    bool // committed metadata was sent to the broker and has not arrived yet
 	registered  bool // the applied metadata contains the registration
 	open        bool // the listener is open
+	hasExpired  bool // the committed metadata shows the broker as fenced, because its session has ended
 	pausedUntil int64
 	waiting     []func() // events that arrived while the process was paused
 	held        []*heldFetch
@@ -56,6 +62,8 @@ type node struct {
 	failing bool
 	// damaged is true from the time when the disk damages a batch until all batches can be read again.
 	damaged bool
+	// hostIsDown is true if the latest process has ended, and its ports do not refuse connections.
+	hostIsDown bool
 	// dead is true if the broker does not start again.
 	dead bool
 }
@@ -124,7 +132,7 @@ func (n *node) boot() {
 	n.logs, n.stepped, n.fetchedBy = logs, 0, map[ids.NodeID]int64{}
 	n.incarnation = ids.UUID{13: byte(n.id), 14: byte(n.life), 15: byte(n.life >> 8)}
 	copy(n.incarnation[:], extensions.QueuePrefix) // the controller waits only for the log ends of gregor's brokers
-	n.registered, n.open, n.fetching = false, false, false
+	n.registered, n.open, n.fetching, n.hasExpired, n.hostIsDown = false, false, false, false, false
 	n.pausedUntil, n.waiting, n.held, n.onDeath = 0, nil, nil, nil
 	n.tasks = &tasks{n: n}
 	n.client = &controllerClient{n: n, broken: make(chan struct{})}
@@ -139,6 +147,9 @@ func (n *node) boot() {
 		n.startTier()
 	}
 	n.s.log("broker %d starts, clean %v", n.id, logs.CleanShutdown())
+	if n.s.plan.combined {
+		n.startMember(o.Broker)
+	}
 	n.fetchMetadata()
 	n.tasks.Go(n.join)
 	n.every(n.s.plan.checkpointEvery, n.checkpoint)
@@ -174,7 +185,7 @@ func (n *node) highWatermark(tp ids.TopicPartition) (ids.Offset, bool) {
 // observer of the metadata log.
 func (n *node) fetchMetadata() {
 	c := n.s.controller
-	if !n.up() || n.fetching || n.stepped >= c.committed || c.down {
+	if !n.up() || n.fetching || n.stepped >= c.committed || c.down || n.s.plan.combined {
 		return
 	}
 	if n.stepped > 0 && c.steps[n.stepped-1].image == c.committedImage() {
@@ -263,6 +274,9 @@ func (n *node) stopCleanly() {
 	if err := n.logs.Close(n.epoch(), n.highWatermark); err != nil && !n.failing {
 		fail("broker %d does not stop cleanly: %v", n.id, err)
 	}
+	if n.member != nil {
+		n.member.resignForShutdown()
+	}
 	n.gone(nil)
 	if n.s.plan.damage {
 		n.s.damageFile(n)
@@ -278,14 +292,19 @@ func (n *node) kill(disk *vfs.Mem) {
 	epoch := n.epoch()
 	n.tasks.kill()
 	n.logs.CloseUnclean()
+	n.hostIsDown = epoch < 0 || !n.s.chance(n.s.plan.noticed)
 	n.gone(disk)
-	if epoch >= 0 && n.s.chance(n.s.plan.noticed) { // in the other cases the broker is fenced when its session expires
+	if !n.hostIsDown { // in the other cases the broker is fenced when its session expires
 		n.s.after(n.s.between(5, 50), func() { n.s.controller.processEnded(n.id, epoch) })
 	}
 }
 
 func (n *node) gone(disk *vfs.Mem) {
 	n.s.checker.stopped(n)
+	if n.member != nil {
+		n.member.close()
+		n.member, n.controller = nil, nil
+	}
 	n.life++
 	n.lostTail = n.lostTail || n.failing // a failed sync may have lost records
 	n.replicas, n.open, n.pausedUntil, n.failing = nil, false, 0, false

@@ -33,6 +33,8 @@ type plan struct {
 	flushed bool
 	// upgrade means that the cluster has no eligible leader replicas (KIP-966) at first, and gets them during the run.
 	upgrade bool
+	// combined means that the first three brokers are also the voters of a real quorum.
+	combined bool
 }
 
 // faultKinds says which kinds of faults occur.
@@ -49,6 +51,8 @@ type faultKinds struct {
 	divergence bool
 	// writeBacks means that unsynced data reaches the disks from time to time.
 	writeBacks bool
+	// activeNodeFaults and slowActiveNode aim at the combined node of the active controller.
+	activeNodeFaults, slowActiveNode bool
 }
 
 // timeouts are the settings by which failures are noticed, in ms.
@@ -117,7 +121,7 @@ func (s *simulation) drawSizes() {
 // never found to be slow. So half of the seeds have only a few kinds.
 var themes = []func(*simulation, *plan){
 	manyFaults, flushedLogs, slowBrokers, upgradeToELR, lossesAtJoins, blackouts,
-	impairedBrokers, manyFaults, quickElections, divergingLogs, lastReplicas, compactedLogs,
+	impairedBrokers, combinedNodes, quickElections, divergingLogs, lastReplicas, compactedLogs,
 }
 
 func manyFaults(s *simulation, p *plan) {
@@ -202,6 +206,20 @@ func divergingLogs(s *simulation, p *plan) {
 	p.powerCuts = s.chance(0.3)
 	p.brokers, p.parts, p.stalls, p.plainAcks = 3, 1, 0, 0
 	p.checkpointEvery = oneOf[int64](s, 5000, 60_000)
+}
+
+// combinedNodes mostly has short sessions, because only those are backdated.
+func combinedNodes(s *simulation, p *plan) {
+	on := s.chance
+	p.combined = true
+	p.timeouts = oneOf(s, timeoutsOfInit, timeoutsOfInit, timeoutsOfInit, timeoutsOfInit, shortTimeouts, defaultTimeouts)
+	if on(0.25) { // other faults would replace a slow controller before it is found to be slow
+		p.slowActiveNode, p.parts, p.stalls = true, 3, 0
+		return
+	}
+	p.activeNodeFaults = true
+	p.kills, p.stops, p.powerCuts, p.pauses = on(0.2), on(0.2), on(0.2), on(0.2)
+	p.partitioned, p.lateMetadata, p.elections, p.moves = on(0.2), on(0.2), on(0.1), on(0.2)
 }
 
 // lastReplicas shrinks ISRs to their leaders, which may then lose power.
