@@ -57,6 +57,9 @@ type core struct {
 	// used only while this node is the active controller.
 	epoch       ids.LeaderEpoch
 	hasResigned bool
+	// isDeposed is set if the quorum has refused a NoOp record of this epoch, and has not reported the next leader yet.
+	// No uncommitted record then delays a reply, and the reply to a heartbeat would renew a lease.
+	isDeposed bool
 	// pending is the committed image plus the changes of all uncommitted batches.
 	pending        *image.Image
 	queue          []appended     // uncommitted batches, oldest first

@@ -28,7 +28,7 @@ func (c *core) leaderChanged(l ids.LeaderAndEpoch, now int64) error {
 	}
 	c.epoch, c.pending, c.queue = l.Epoch, c.committed, nil
 	c.appendOffset = c.nextCommitted.Offset
-	c.hasResigned = false
+	c.hasResigned, c.isDeposed = false, false
 	c.startSessions(now)
 	c.lastAppend = now
 	c.scheduleTasks(now)

@@ -1,9 +1,11 @@
 package active
 
 import (
+	"errors"
 	"slices"
 
 	"github.com/gregorbroker/gregor/controller/decide"
+	"github.com/gregorbroker/gregor/controller/raftio"
 	"github.com/gregorbroker/gregor/controller/records"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/protocol/principal"
@@ -220,6 +222,7 @@ func (c *core) noOp(now int64) (next int64) {
 	d := decide.Decision{Records: []records.Versioned{{Record: &records.NoOpRecord{}}}, Atomic: true}
 	if err := c.append(&d, now); err != nil {
 		c.lastAppend = now // the append failed because this node is no longer the leader; leaderChanged will be called soon
+		c.isDeposed = errors.Is(err, raftio.ErrNotLeader) || errors.Is(err, raftio.ErrClosed)
 	}
 	return c.lastAppend + idle
 }

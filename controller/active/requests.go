@@ -70,7 +70,7 @@ func (c *core) expire(now int64) (next int64) {
 
 // request() runs a command, appends the resulting records, and replies after they are committed.
 func (c *core) request(cmd Command, reply Reply, now int64) {
-	if c.epoch == notLeading {
+	if c.epoch == notLeading || c.isDeposed {
 		reply(nil, ErrNotController)
 		return
 	}
