@@ -2,7 +2,7 @@
 // heartbeats, and hands leadership over before the broker stops.
 //
 //	Starting ── registered, and the metadata contains the registration ─▶ Recovery
-//	Recovery ── the metadata shows the broker unfenced ─────────────────▶ Running
+//	Recovery ── a response and the metadata show the broker unfenced ───▶ Running
 //	Running, Recovery ── Shutdown is called ────────────────────────────▶ Stopping
 //	Stopping ── the controller agrees, or the deadline has passed ──────▶ Stopped
 //	any state ── the registration is refused ───────────────────────────▶ Stopped (Failed returns the reason)
@@ -16,6 +16,8 @@
 // Invariants:
 //   - No heartbeat asks the controller to unfence the broker before the metadata contains the
 //     registration. Otherwise clients would be sent to a broker that does not know its partitions.
+//   - The broker serves clients only after a response has shown it as unfenced. Before that response, its lease has
+//     no end (authority.Tracker).
 //   - Channels close once, in the order CaughtUp, Unfenced.
 //   - The epoch never changes within one process.
 package lifecycle

@@ -70,6 +70,7 @@ type loop struct {
 	fenced           bool // the metadata shows the broker as fenced
 	unfenceRequested bool // a heartbeat has asked to unfence the broker; reset when a heartbeat fails or l.fenced changes
 	unfenceRefused   bool // a heartbeat has asked to unfence the broker, but the response says that the broker is still fenced
+	hadLease         bool // a response has shown the broker as unfenced
 	standsStill      bool // the broker is authority.Stuck
 	leaving          bool // a heartbeat has asked whether the broker may stop
 	released         bool // the controller allows the broker to stop
@@ -105,8 +106,9 @@ func (l *loop) applyMailbox() bool {
 			l.o.Logger.Warn("the controller has fenced this broker: it missed heartbeats or was replaced")
 		}
 	}
-	if caughtUp && !mail.fenced && l.State() == Recovery {
+	if caughtUp && !mail.fenced && l.hadLease && l.State() == Recovery {
 		l.setState(Running)
+		l.due = l.due || l.o.Links != nil // only a running broker reports its links
 		close(l.unfenced)
 	}
 	if mail.stopping && !l.leaving {
@@ -234,6 +236,10 @@ func (l *loop) receive(resp kmsg.Response, sent *mailbox, sentAt time.Time) erro
 	if l.o.Answered != nil {
 		l.o.Answered()
 	}
+	if !r.IsFenced && !l.hadLease {
+		l.hadLease = true
+		l.notify() // the metadata may have come first
+	}
 	l.noteAwaited(awaited, r.IsFenced)
 	l.released = l.leaving && r.ShouldShutdown
 	l.unfenceRefused = r.IsFenced && l.unfenceRequested
@@ -253,7 +259,7 @@ func (l *loop) setImpaired(list *extensions.ImpairmentList) {
 func (l *loop) noteAwaited(awaited []ids.NodeID, fenced bool) {
 	polls := l.reachPolls
 	l.reachPolls = 0
-	if reached, _ := l.Reached(); reached || fenced || l.fenced {
+	if reached, _ := l.Reached(); reached || fenced || l.fenced || l.State() == Recovery {
 		return
 	}
 	l.setReached(len(awaited) == 0, awaited)

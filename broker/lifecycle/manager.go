@@ -182,8 +182,8 @@ func (m *Manager) setReached(reached bool, awaited []ids.NodeID) {
 // CaughtUp returns a channel that is closed when the broker's metadata contains its registration.
 func (m *Manager) CaughtUp() <-chan struct{} { return m.caughtUp }
 
-// Unfenced returns a channel that is closed when the broker's metadata shows the broker as unfenced
-// for the first time. From then on the broker may serve clients.
+// Unfenced returns a channel that is closed when the broker's metadata and a response to a heartbeat have shown the
+// broker as unfenced. From then on the broker may serve clients.
 func (m *Manager) Unfenced() <-chan struct{} { return m.unfenced }
 
 // Stopped returns a channel that is closed when no more heartbeats are sent.
