@@ -103,6 +103,10 @@ var mutants = []mutant.Mutant{
 		File: "broker/replica/list_offsets.go",
 		Old:  "o.Isolation == LogEnd && !o.AnyReplica",
 		New:  "o.Isolation == LogEnd && (MUTANT || !o.AnyReplica)"}}},
+	{Name: "a truncation is not synced", Edits: []mutant.Edit{{
+		File: "storage/partlog/truncate.go",
+		Old:  "l.truncationUnsynced = !durable",
+		New:  "l.truncationUnsynced = !durable && !MUTANT"}}},
 	{Name: "a session is backdated too far", Edits: []mutant.Edit{{ // as if no heartbeat followed the last fetch
 		File: "controller/decide/broker_sessions.go",
 		Old:  "s.contact-3*quarter))\n",
