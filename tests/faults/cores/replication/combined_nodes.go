@@ -64,12 +64,12 @@ func (s *simulation) strikeActiveNode() {
 	s.hit(ActiveNodeFault)
 	// The shorter faults end while the successor is elected, or before the old controller gives up its epoch.
 	ms := s.between(s.plan.session/2, oneOf(s, 3*s.plan.session/2, s.plan.longestCut))
-	switch s.rnd.IntN(8) {
+	switch s.rnd.IntN(10) {
 	case 0:
 		s.kill(n)
-	case 1, 2:
-		s.pause(n, ms)
-	case 3:
+	case 1, 2, 3:
+		s.pause(n, s.plan.session/2+ms)
+	case 4, 5:
 		s.delayRequests(n)
 	default:
 		s.isolate(n, ms)

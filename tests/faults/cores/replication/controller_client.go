@@ -82,8 +82,8 @@ func (c *controllerClient) try(ctx context.Context, req kmsg.Request) (kmsg.Resp
 
 // knownController returns the controller to which a broker sends its requests, or NoNode.
 func (n *node) knownController() ids.LeaderAndEpoch {
-	if n.member != nil {
-		return n.member.replica.Core().LeaderAndEpoch()
+	if n.controller != nil {
+		return n.controller.announced
 	}
 	return ids.LeaderAndEpoch{Leader: controllerID, Epoch: ids.LeaderEpoch(n.s.controller.term)}
 }

@@ -219,7 +219,7 @@ func (s *simulation) scheduleFaults() {
 		{p.fullDisks, 2000, 10_000, func() { s.fillDisk(s.victim()) }},
 		{p.lostDisks, 3000, 15_000, func() { s.loseDisk(s.victim()) }},
 		{p.blackouts, 5000, 15_000, s.blackout},
-		{p.activeNodeFaults, 2000, 7000, s.strikeActiveNode},
+		{p.activeNodeFaults, 2000, 6000, s.strikeActiveNode},
 		{p.slowActiveNode, 10_000, 25_000, s.slowActiveNode},
 		{p.divergence, 2000, 6000, s.diverge},
 		{p.writeBacks, 100, 1500, func() { s.writeBack(s.victim()) }},

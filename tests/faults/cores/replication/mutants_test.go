@@ -120,6 +120,10 @@ var mutants = []mutant.Mutant{
 		File: "controller/active/requests.go",
 		Old:  "if c.epoch != notLeading && now-c.lastAppend >",
 		New:  "if !MUTANT && c.epoch != notLeading && now-c.lastAppend >"}}},
+	{Name: "a controller answers after the quorum has refused its record", Edits: []mutant.Edit{{
+		File: "controller/active/requests.go",
+		Old:  "|| c.isDeposed {",
+		New:  "|| c.isDeposed && !MUTANT {"}}},
 	{Name: "a controller fences the other voters instead of resigning", Edits: []mutant.Edit{{
 		File: "controller/health/slow_controller.go",
 		Old:  "	if isAboutToFence && c.missesMostVoters(",

@@ -23,9 +23,12 @@ type nodeController struct {
 	n    *node
 	core *active.Simulated
 	loop eventLoop
+	// applier stands for the goroutine of raftio.Node that calls the Listener.
+	applier eventLoop
 	// leader is the leader of the quorum as far as the core knows. Another one may have been elected since.
 	leader      ids.LeaderAndEpoch
-	activeSince int64 // ms
+	announced   ids.LeaderAndEpoch // the same for the broker
+	activeSince int64              // ms
 	image       *image.Image
 	// unpublished has the committed changes that the broker has not applied yet.
 	unpublished []step
@@ -33,8 +36,10 @@ type nodeController struct {
 }
 
 func newNodeController(n *node, config *configs.Values) *nodeController {
-	c := &nodeController{n: n, image: image.Empty(), leader: ids.LeaderAndEpoch{Leader: ids.NoNode}}
+	unknown := ids.LeaderAndEpoch{Leader: ids.NoNode}
+	c := &nodeController{n: n, image: image.Empty(), leader: unknown, announced: unknown}
 	c.loop = eventLoop{n: n, endTurn: c.endTurn}
+	c.applier = eventLoop{n: n, endTurn: func() int64 { return math.MaxInt64 }}
 	logger := n.logger()
 	if logger == nil {
 		logger = zap.NewNop()
@@ -114,18 +119,22 @@ func (c *nodeController) Committed(batches []raftio.CommittedBatch) {
 	for _, b := range batches {
 		c.n.s.controller.learn(b)
 	}
-	c.loop.post(func() { c.n.member.must(c.core.Committed(batches, c.n.monotonic())) })
+	c.applier.post(func() {
+		c.loop.post(func() { c.n.member.must(c.core.Committed(batches, c.n.monotonic())) })
+	})
 }
 
 // LeaderChanged implements raftio.Listener.
 func (c *nodeController) LeaderChanged(l ids.LeaderAndEpoch) {
-	c.loop.post(func() {
-		c.leader = l
-		c.n.member.must(c.core.LeaderChanged(l, c.n.monotonic()))
+	c.applier.post(func() {
+		c.loop.post(func() {
+			c.leader = l
+			c.n.member.must(c.core.LeaderChanged(l, c.n.monotonic()))
+		})
+		if c.announced = l; l.Leader != ids.NoNode {
+			c.n.controllerChanged()
+		}
 	})
-	if l.Leader != ids.NoNode {
-		c.n.later(0, c.n.controllerChanged)
-	}
 }
 
 // LoadSnapshot implements raftio.Listener.
