@@ -19,6 +19,7 @@ func TestControllerAnswersNothingAfterTheQuorumRefusedItsNoOp(t *testing.T) {
 		s.voters = []ids.NodeID{1, 2, 3}
 		lead := func(epoch ids.LeaderEpoch) {
 			err := s.leaderChanged(ids.LeaderAndEpoch{Leader: 1, Epoch: epoch}, s.now)
+			s.tick(s.now)
 			if err = errors.Join(err, s.commit(s.log[s.sent:], s.now)); err != nil {
 				t.Fatal(err)
 			}
@@ -26,7 +27,6 @@ func TestControllerAnswersNothingAfterTheQuorumRefusedItsNoOp(t *testing.T) {
 		}
 		ask := func() error {
 			got := errors.New("no response")
-			withoutRecords := func(*decide.Env) (decide.Decision, error) { return decide.Decision{}, nil }
 			s.requestWithin(withoutRecords, noDeadline, func(_ kmsg.Response, err error) { got = err }, s.now)
 			return got
 		}
@@ -45,3 +45,34 @@ func TestControllerAnswersNothingAfterTheQuorumRefusedItsNoOp(t *testing.T) {
 		}
 	}
 }
+
+// A delayed fetch may commit the first record of an epoch seconds after it was written, when the voters are about to elect
+// another leader. That leader backdates the session of this node's broker to its last fetch.
+func TestNewControllerAnswersOnlyAfterItHasCommittedARecord(t *testing.T) {
+	s := newStage(t)
+	s.voters = []ids.NodeID{1, 2, 3}
+	commit := func() {
+		if err := s.commit(s.log[s.sent:], s.now); err != nil {
+			t.Fatal(err)
+		}
+		s.sent = len(s.log)
+	}
+	lead := func(epoch ids.LeaderEpoch) {
+		if err := s.leaderChanged(ids.LeaderAndEpoch{Leader: 1, Epoch: epoch}, s.now); err != nil {
+			t.Fatal(err)
+		}
+	}
+	lead(1) // only the first controller of a cluster has records to write
+	commit()
+	lead(3)
+	answered := false
+	s.requestWithin(withoutRecords, noDeadline, func(kmsg.Response, error) { answered = true }, s.now)
+	if answered {
+		t.Error("the controller answers before any voter has fetched a record that it wrote while it was active")
+	}
+	if commit(); !answered {
+		t.Error("the controller does not answer after the commit")
+	}
+}
+
+func withoutRecords(*decide.Env) (decide.Decision, error) { return decide.Decision{}, nil }
