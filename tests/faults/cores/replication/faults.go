@@ -453,10 +453,13 @@ func (s *simulation) endFaults() {
 }
 
 // leaveOneDead chooses a stopped broker that does not start again, if no partition needs it. The other brokers
-// must make progress without it.
+// must make progress without it. A reassignment that is not committed yet might need any broker.
 func (s *simulation) leaveOneDead() {
+	if s.cfg.Script != nil || s.keys != nil || s.plan.moves {
+		return
+	}
 	for _, n := range s.nodes {
-		if s.cfg.Script == nil && s.keys == nil && !n.up() && s.needless(n) {
+		if !n.up() && s.needless(n) {
 			s.log("broker %d stays dead", n.id)
 			s.hit(DeadBroker)
 			n.dead = true
