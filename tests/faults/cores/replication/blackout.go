@@ -7,7 +7,12 @@ const (
 	nothing loss = iota
 	unsyncedData
 	wholeDisk
+	// someUnsyncedData is a random half of the unsynced blocks, truncations, renames and removals.
+	someUnsyncedData
 )
+
+// survival has the probability that an unsynced change survives, for each kind of power cut.
+var survival = map[loss]float64{unsyncedData: 0, someUnsyncedData: 0.5}
 
 // blackout ends all processes at the same moment, and starts them in a random order. Up to two brokers lose
 // records, so every partition keeps a complete replica, but the controller cannot know which.
@@ -30,8 +35,8 @@ func (s *simulation) blackout() {
 func (n *node) crash(lost loss) {
 	n.s.log("broker %d crashes with loss %d", n.id, lost)
 	n.lostTail = lost != nothing
-	if lost == unsyncedData {
-		disk := n.disk.CrashClone(0, n.s.rnd)
+	if survive, isPowerCut := survival[lost]; isPowerCut {
+		disk := n.disk.CrashClone(survive, n.s.rnd)
 		n.s.checker.keepsTruncations(n, disk)
 		n.kill(disk)
 		return

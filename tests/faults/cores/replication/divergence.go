@@ -16,11 +16,11 @@ func (s *simulation) diverge() {
 	n := s.victim()
 	s.isolate(n, s.between(500, 5000))
 	at := int64(0)
-	for range s.between(1, 5) {
+	for range s.between(2, 6) {
 		at += s.between(50, 500)
 		s.after(at, s.unlessRecovering(s.electAnother))
 	}
-	if s.chance(0.5) {
+	if s.chance(0.7) {
 		s.after(at+s.between(0, 500), s.unlessRecovering(func() { s.kill(n) }))
 	}
 }
@@ -40,7 +40,7 @@ func (s *simulation) strikeAtDivergence(leader *node, id partitionID, tp ids.Top
 	}
 	h := s.checker.history(id)
 	hasTruncated := h.replicas[leader.id].hasTruncated
-	if s.hasStaleRival(h) && s.chance(0.7) || hasTruncated && s.chance(0.05) {
+	if s.hasStaleRival(h) || hasTruncated && s.chance(0.02) {
 		s.after(0, s.unlessRecovering(func() { s.blackoutOf(id, tp) }))
 	}
 }
@@ -99,9 +99,9 @@ func (s *simulation) blackoutOf(id partitionID, tp ids.TopicPartition) {
 		case n.id == intact:
 			n.crash(nothing)
 		case n.id == p.Leader:
-			n.crash(oneOf(s, unsyncedData, unsyncedData, wholeDisk))
+			n.crash(oneOf(s, unsyncedData, unsyncedData, someUnsyncedData, wholeDisk))
 		default:
-			n.crash(oneOf(s, nothing, nothing, unsyncedData))
+			n.crash(oneOf(s, nothing, nothing, nothing, nothing, unsyncedData, someUnsyncedData))
 		}
 		s.after(s.between(10, 3000), n.boot)
 	}

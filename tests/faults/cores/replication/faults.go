@@ -221,7 +221,7 @@ func (s *simulation) scheduleFaults() {
 		{p.blackouts, 5000, 15_000, s.blackout},
 		{p.activeNodeFaults, 2000, 6000, s.strikeActiveNode},
 		{p.slowActiveNode, 10_000, 25_000, s.slowActiveNode},
-		{p.divergence, 2000, 6000, s.diverge},
+		{p.divergence, 1500, 4000, s.diverge},
 		{p.writeBacks, 100, 1500, func() { s.writeBack(s.victim()) }},
 		{p.clockJumps, 2000, 12_000, s.setClocks},
 		{s.cfg.Tiered, 5000, 20_000, s.loseStore},

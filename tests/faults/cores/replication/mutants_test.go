@@ -105,8 +105,12 @@ var mutants = []mutant.Mutant{
 		New:  "o.Isolation == LogEnd && (MUTANT || !o.AnyReplica)"}}},
 	{Name: "a truncation is not synced", Edits: []mutant.Edit{{
 		File: "storage/partlog/truncate.go",
-		Old:  "l.truncationUnsynced = !durable",
-		New:  "l.truncationUnsynced = !durable && !MUTANT"}}},
+		Old:  "durable || !l.deferTruncationSync()",
+		New:  "durable || !MUTANT && !l.deferTruncationSync()"}}},
+	{Name: "only the last leader overrules a later epoch", Edits: []mutant.Edit{{ // figure 8 of the Raft paper
+		File: "controller/decide/compare_logs.go",
+		Old:  "	return reported && mayHaveCommittedAlone &&",
+		New:  "	return (!MUTANT || later == c.lastLeader()) && reported && mayHaveCommittedAlone &&"}}},
 	{Name: "a session is backdated too far", Edits: []mutant.Edit{{ // as if no heartbeat followed the last fetch
 		File: "controller/decide/broker_sessions.go",
 		Old:  "s.contact-3*quarter))\n",

@@ -201,12 +201,14 @@ func quickElections(s *simulation, p *plan) {
 	p.late = oneOf(s, 0, 0.01)
 }
 
-// divergingLogs has no stalled messages, because a recovery waits only seconds for some replicas. It has no producer without
+// divergingLogs has no stalled messages, because a recovery waits only seconds for some replicas. It has no failovers,
+// because a new controller does not know in which order the replicas left the ISR. And it has no producer without
 // idempotence, which would append in every leader epoch.
 func divergingLogs(s *simulation, p *plan) {
 	p.divergence, p.writeBacks = true, true
 	p.powerCuts = s.chance(0.3)
 	p.brokers, p.parts, p.stalls, p.plainAcks = 3, 1, 0, 0
+	p.produceEvery = min(p.produceEvery, 100) // so that a leader gets batches although it leads only briefly
 	p.checkpointEvery = oneOf[int64](s, 5000, 60_000)
 }
 
