@@ -453,9 +453,9 @@ func (s *simulation) endFaults() {
 }
 
 // leaveOneDead chooses a stopped broker that does not start again, if no partition needs it. The other brokers
-// must make progress without it. A reassignment that is not committed yet might need any broker.
+// must make progress without it. A reassignment or a new topic that is not committed yet might need any broker.
 func (s *simulation) leaveOneDead() {
-	if s.cfg.Script != nil || s.keys != nil || s.plan.moves {
+	if s.cfg.Script != nil || s.keys != nil || s.plan.moves || s.plan.recreations {
 		return
 	}
 	for _, n := range s.nodes {

@@ -44,8 +44,9 @@ func newNodeController(n *node, config *configs.Values) *nodeController {
 	if logger == nil {
 		logger = zap.NewNop()
 	}
+	decisions := n.s.controller.node.Config // the same as without combined nodes; the timeouts are the node's own
 	c.core = active.NewSimulated(active.Options{
-		Node:       decide.Node{ID: n.id, Incarnation: n.incarnation, ClusterID: "sim", Config: config},
+		Node:       decide.Node{ID: n.id, Incarnation: n.incarnation, ClusterID: "sim", Config: decisions},
 		Controller: isMember(voters, n.id), Publishers: []image.Publisher{c.publish},
 		Bootstrap:      func() (decide.Bootstrap, error) { return n.s.bootstrap(), nil },
 		SessionTimeout: time.Duration(config.Int(prop.BrokerSessionTimeoutMs)) * time.Millisecond,

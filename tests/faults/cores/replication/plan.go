@@ -128,7 +128,8 @@ func manyFaults(s *simulation, p *plan) {
 	on := s.chance
 	p.faultKinds = faultKinds{
 		kills: on(0.6), stops: on(0.4), powerCuts: on(0.5), pauses: on(0.4), partitioned: on(0.5), controllerCuts: on(0.4),
-		failovers: on(0.4), outages: on(0.2), moves: on(0.3), recreations: on(0.2), badDisks: on(0.6), fullDisks: on(0.2),
+		failovers: on(0.4), outages: on(0.2), moves: on(0.3), recreations: on(0.2),
+		badDisks: on(0.6), fullDisks: on(0.2),
 		damage: on(0.8), lostDisks: on(0.3), clockJumps: on(0.3), clockDrift: p.clockDrift, slowLinks: on(0.2),
 		lateMetadata: on(0.2), stutters: on(0.1), elections: on(0.1),
 		writeBacks: s.cfg.Seed%5 < 2,
