@@ -8,8 +8,8 @@ import (
 	"github.com/gregorbroker/gregor/internal/chans"
 )
 
-// The controller unfences the broker, but the response is lost. The broker's lease has no end until its first response, so
-// the broker would go on leading after its session.
+// The controller unfences the broker, but the response is lost. The broker's lease has no end until its first response,
+// so the broker would go on leading after its session.
 func TestBrokerServesOnlyAfterAResponseHasUnfencedIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &controller{silent: true}

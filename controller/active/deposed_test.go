@@ -11,8 +11,8 @@ import (
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
-// After a pause, the quorum may end this node's epoch just before a heartbeat is decided, and report that just after it.
-// A response would give a lease to a broker that the next controller has fenced.
+// After a pause, the quorum may end this node's epoch just before a heartbeat is decided, and report that just after
+// it. A response would give a lease to a broker that the next controller has fenced.
 func TestControllerAnswersNothingAfterTheQuorumRefusedItsNoOp(t *testing.T) {
 	for _, timerFiresFirst := range []bool{false, true} {
 		s := newStage(t)
@@ -46,8 +46,8 @@ func TestControllerAnswersNothingAfterTheQuorumRefusedItsNoOp(t *testing.T) {
 	}
 }
 
-// A delayed fetch may commit the first record of an epoch seconds after it was written, when the voters are about to elect
-// another leader. That leader backdates the session of this node's broker to its last fetch.
+// A delayed fetch may commit the first record of an epoch seconds after it was written, when the voters are about to
+// elect another leader. That leader backdates the session of this node's broker to its last fetch.
 func TestNewControllerAnswersOnlyAfterItHasCommittedARecord(t *testing.T) {
 	s := newStage(t)
 	s.voters = []ids.NodeID{1, 2, 3}

@@ -30,8 +30,8 @@ func (c *core) leaderChanged(l ids.LeaderAndEpoch, now int64) error {
 	c.appendOffset = c.nextCommitted.Offset
 	c.hasResigned, c.isDeposed = false, false
 	c.startSessions(now)
-	// The first record of the epoch may be seconds old when a delayed fetch commits it. So a NoOp record is overdue, and
-	// replies wait for it (see startSessions).
+	// The first record of the epoch may be seconds old when a delayed fetch commits it. So a NoOp record is overdue,
+	// and replies wait for it (see startSessions).
 	c.lastAppend = now - 2*c.o.MaxIdle.Milliseconds() - 1
 	c.scheduleTasks(now)
 	if c.o.BecameActive != nil {

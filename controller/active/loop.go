@@ -296,8 +296,8 @@ func (c *Controller) run() {
 	}
 }
 
-// endTurn runs the periodic tasks after the events of one turn of the loop. It takes the time for which the loop's timer
-// was set, and returns the next one.
+// endTurn runs the periodic tasks after the events of one turn of the loop. It takes the time for which the loop's
+// timer was set, and returns the next one.
 func (c *core) endTurn(due, now int64) (next int64) {
 	if now-due > maxDelay && c.sessions != nil {
 		c.sessions.Restart(now) // the process was paused, and has not read the heartbeats that arrived in the meantime

@@ -6,15 +6,15 @@ import (
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
-// Simulated is a Controller without goroutines and timers, for the simulation in tests/faults/cores/replication. It has the
-// same core, but works only while one of its methods runs, and writes no snapshots. Times are in ms.
+// Simulated is a Controller without goroutines and timers, for the simulation in tests/faults/cores/replication. It has
+// the same core, but works only while one of its methods runs, and writes no snapshots. Times are in ms.
 type Simulated struct {
 	core *core
 	due  int64
 }
 
-// NewSimulated returns a controller that calls the Publishers, and then the replies, from within its methods. It ignores
-// Options.Local, and needs Options.Clock.
+// NewSimulated returns a controller that calls the Publishers, and then the replies, from within its methods. It
+// ignores Options.Local, and needs Options.Clock.
 func NewSimulated(o Options, q Quorum) *Simulated {
 	c := newCore(o)
 	c.quorum = q

@@ -7,8 +7,8 @@ import (
 )
 
 // WriteBack makes the data of each file and the names in each directory durable with probability p, as a kernel does in
-// the background. CrashClone can bring back only what has reached the disk. Without WriteBack, a file that was never synced
-// is empty after a power cut, and never has the tail that an unsynced truncation has removed.
+// the background. CrashClone can bring back only what has reached the disk. Without WriteBack, a file that was never
+// synced is empty after a power cut, and never has the tail that an unsynced truncation has removed.
 func (m *Mem) WriteBack(p float64, rnd *rand.Rand) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

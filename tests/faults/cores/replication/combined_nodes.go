@@ -7,8 +7,8 @@ import (
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
-// In a plan with combined nodes, the processes run the real quorum and the real active controller. The type controller then
-// decides nothing. It keeps the committed metadata for the checker, and passes on the requests of clients.
+// In a plan with combined nodes, the processes run the real quorum and the real active controller. The type controller
+// then decides nothing. It keeps the committed metadata for the checker, and passes on the requests of clients.
 
 // learn adds a batch to the committed metadata, unless another node has reported it before.
 func (c *controller) learn(b raftio.CommittedBatch) {
@@ -76,8 +76,8 @@ func (s *simulation) strikeActiveNode() {
 	}
 }
 
-// delayRequests delays the requests of other brokers to a controller, but not the fetches of the voters, which have their
-// own connections.
+// delayRequests delays the requests of other brokers to a controller, but not the fetches of the voters, which have
+// their own connections.
 func (s *simulation) delayRequests(n *node) {
 	n.lateRequests = slowness{s.between(s.plan.session, 2*s.plan.session), s.now + s.between(2000, 6000)}
 	s.log("the requests to the controller of node %d are late: %+v", n.id, n.lateRequests)

@@ -7,11 +7,12 @@ import (
 	"github.com/gregorbroker/gregor/storage/partlog"
 )
 
-// Unclean recovery is hardest while the logs of a partition differ, or have just differed. Such a state lasts for a second
-// or less, so blackouts at random times hardly ever meet one. The faults in this file cause such states, and aim at them.
+// Unclean recovery is hardest while the logs of a partition differ, or have just differed. Such a state lasts for a
+// second or less, so blackouts at random times hardly ever meet one. The faults in this file cause such states, and aim
+// at them.
 
-// diverge isolates a broker from the other brokers, but not from the controller and the clients. Leaders change meanwhile,
-// and each appends batches that the next one may lack.
+// diverge isolates a broker from the other brokers, but not from the controller and the clients. Leaders change
+// meanwhile, and each appends batches that the next one may lack.
 func (s *simulation) diverge() {
 	n := s.victim()
 	s.isolate(n, s.between(500, 5000))

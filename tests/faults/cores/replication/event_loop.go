@@ -1,10 +1,11 @@
 package replication
 
-// eventLoop stands for a goroutine with an inbox and a timer. It runs a little after it was woken. So the loops of a process
-// run in any order after a pause, and one may act on a state that another is about to end.
+// eventLoop stands for a goroutine with an inbox and a timer. It runs a little after it was woken. So the loops of a
+// process run in any order after a pause, and one may act on a state that another is about to end.
 type eventLoop struct {
 	n *node
-	// endTurn runs after each group of events. It returns the time of the next turn on the node's monotonic clock, in ms.
+	// endTurn runs after each group of events. It returns the time of the next turn on the node's monotonic clock, in
+	// ms.
 	endTurn func() (due int64)
 	inbox   []func()
 	isWoken bool

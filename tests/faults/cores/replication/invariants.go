@@ -60,7 +60,8 @@ type history struct {
 	recovering bool
 	replicas   map[ids.NodeID]*replicaState
 
-	// latestEpochs has the last epoch with batches in each replica's log, and its first offset, also while the broker is down.
+	// latestEpochs has the last epoch with batches in each replica's log, and its first offset, also while the broker
+	// is down.
 	latestEpochs map[ids.NodeID]ids.OffsetAndEpoch
 
 	replacements []replacement

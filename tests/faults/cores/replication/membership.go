@@ -11,8 +11,9 @@ import (
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
-// newLifecycle returns the real manager of registration and heartbeats. Unlike a node, it never gives up its registration.
-// It asks for its session only in a plan with combined nodes, because the other controller takes that from the plan.
+// newLifecycle returns the real manager of registration and heartbeats. Unlike a node, it never gives up its
+// registration. It asks for its session only in a plan with combined nodes, because the other controller takes that
+// from the plan.
 func (n *node) newLifecycle(previousEpoch int64) *lifecycle.Manager {
 	ms := func(n int64) time.Duration { return time.Duration(n) * time.Millisecond }
 	p := &n.s.plan

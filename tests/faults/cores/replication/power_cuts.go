@@ -8,12 +8,13 @@ import (
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
-// A power cut loses unsynced appends, and undoes unsynced truncations, renames and removals. One invariant holds for every
-// topic: a log may be shorter after a power cut, but has no other batch at an offset than before. The replica has
-// acknowledged the batch that it had there, and an unclean recovery takes its log for a prefix of what it has acknowledged.
+// A power cut loses unsynced appends, and undoes unsynced truncations, renames and removals. One invariant holds for
+// every topic: a log may be shorter after a power cut, but has no other batch at an offset than before. The replica has
+// acknowledged the batch that it had there, and an unclean recovery takes its log for a prefix of what it has
+// acknowledged.
 
-// writeBack lets the kernel of a broker write a part of its dirty files. Brokers rarely sync, so a power cut would otherwise
-// leave empty logs, in which no removed batch can return.
+// writeBack lets the kernel of a broker write a part of its dirty files. Brokers rarely sync, so a power cut would
+// otherwise leave empty logs, in which no removed batch can return.
 func (s *simulation) writeBack(n *node) {
 	s.hit(WriteBack)
 	n.disk.WriteBack(oneOf(s, 0.5, 1), rand.New(rand.NewPCG(s.rnd.Uint64(), 0)))
@@ -37,8 +38,8 @@ func (c *checker) keepsTruncations(n *node, disk *vfs.Mem) {
 	})
 }
 
-// eachRecoveredLog recovers a copy of a disk without its unsynced data. It calls f with each open log of a running broker,
-// and with the same log in the copy.
+// eachRecoveredLog recovers a copy of a disk without its unsynced data. It calls f with each open log of a running
+// broker, and with the same log in the copy.
 func (c *checker) eachRecoveredLog(n *node, disk *vfs.Mem, f func(before, after *partlog.Log)) {
 	env := &partlog.Env{Clock: n.wall, ProducerExpirationMs: 1 << 40, MaxTxnTimeoutMs: 900_000,
 		Random: func(int64) int64 { return 0 }}

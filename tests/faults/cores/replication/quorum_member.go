@@ -15,8 +15,8 @@ import (
 // voters are the combined nodes. Further brokers are observers of the metadata log.
 var voters = []ids.NodeID{1, 2, 3}
 
-// member is the part of one process that replicates the metadata log, with the real raftio.Replica. It crashes, pauses and is
-// cut off together with its broker. Its disk never fails: tests/faults/cores/quorum covers that.
+// member is the part of one process that replicates the metadata log, with the real raftio.Replica. It crashes, pauses
+// and is cut off together with its broker. Its disk never fails: tests/faults/cores/quorum covers that.
 type member struct {
 	n       *node
 	replica *raftio.Replica

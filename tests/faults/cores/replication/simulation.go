@@ -6,10 +6,9 @@
 // controller, broker/lifecycle with its heartbeats and timeouts,
 // broker/fetchsession, storage/logdir, storage/partlog, storage/compact, controller/decide, controller/health and
 // controller/image. Time, network, disks and clients are simulated. In most seeds, a single log replaces the metadata
-// quorum. In the others, three brokers are combined nodes, and all processes also run controller/raft, controller/raftio
-// and controller/active (combined_nodes.go). For tiered topics, a model with the decisions of
-// storage/remote/catalog replaces broker/tier.
-// The comment of each stand-in says how it differs from the real part.
+// quorum. In the others, three brokers are combined nodes, and all processes also run controller/raft,
+// controller/raftio and controller/active (combined_nodes.go). For tiered topics, a model with the decisions of
+// storage/remote/catalog replaces broker/tier. The comment of each stand-in says how it differs from the real part.
 //
 // A run has two phases. In the first phase, faults occur. In the second phase there are no faults:
 // every partition must get a leader and its full ISR, every producer must get acknowledgements, and
