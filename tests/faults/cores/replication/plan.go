@@ -258,7 +258,11 @@ func (p *plan) recoveryTime() int64 {
 // have written.
 func (p *plan) fetchesLittle() bool { return p.fetchBytes == "1000" }
 
-var clusterSettings = map[string]string{"min.insync.replicas": "2", "default.replication.factor": "3", "remote.log.storage.system.enable": "true"}
+// clusterSettings are those of brokers and controllers. The action for slow brokers is the one that moves the most.
+var clusterSettings = map[string]string{
+	"min.insync.replicas": "2", "default.replication.factor": "3", "remote.log.storage.system.enable": "true",
+	"gregor.slow.broker.action": "leave-isr",
+}
 
 func (p *plan) brokerConfig(id ids.NodeID) *configs.Values {
 	own := map[string]string{
@@ -266,7 +270,6 @@ func (p *plan) brokerConfig(id ids.NodeID) *configs.Values {
 		"listener.security.protocol.map": "P:PLAINTEXT,C:PLAINTEXT", "inter.broker.listener.name": "P", "controller.quorum.voters": "100@c:9093",
 		"replica.fetch.wait.max.ms": "400", "replica.fetch.backoff.ms": "200", "replica.fetch.max.bytes": p.fetchBytes, "num.replica.fetchers": p.fetchers,
 		"follower.fetch.last.tiered.offset.enable": fmt.Sprint(id%2 == 0), "broker.heartbeat.interval.ms": fmt.Sprint(p.heartbeat),
-		"gregor.slow.broker.action": "leave-isr",
 	}
 	if p.session < p.fullSession {
 		own["gregor.failure.timeout.ms"] = fmt.Sprint(p.session)
