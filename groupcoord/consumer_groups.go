@@ -117,12 +117,10 @@ func (k *consumerGroups) member(req *consumer.HeartbeatRequest, now int64) (cons
 	old := k.sh.classic.Get(id)
 	_, other := k.sh.find(id)
 	switch {
-	case other != nil && (old == nil || req.Req.MemberEpoch != 0):
+	case req.Req.MemberEpoch != modern.EpochJoin:
+		return consumer.Reply{}, consumer.Decision{}, modern.UnknownMember(id, req.Req.MemberID)
+	case other != nil && old == nil:
 		return consumer.Reply{}, consumer.Decision{}, notFound("Group " + id + " is not a consumer group.")
-	case req.Req.MemberEpoch < 0:
-		return consumer.Reply{}, consumer.Decision{}, notFound("Group " + id + " not found.")
-	case req.Req.MemberEpoch > 0:
-		return consumer.Reply{}, consumer.Decision{}, notFound("Consumer group " + id + " not found.")
 	case old == nil:
 		return k.Heartbeat(k.Create(id), req, nil, ctx)
 	case old.IsEmpty():

@@ -15,7 +15,7 @@ type group interface {
 	IsEmpty() bool
 	Subscribed(topic string) bool
 	CheckCommit(offsets.Committer) *kerr.Error
-	CheckFetch(memberID *string, epoch int32) *kerr.Error
+	CheckFetch(memberID string, epoch int32) *kerr.Error
 	CheckOffsetDelete() *kerr.Error
 	CheckDelete() *kerr.Error
 	// Retention returns the rule by which the group's offsets expire.

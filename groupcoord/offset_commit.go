@@ -13,11 +13,11 @@ import (
 //
 //   - commitByTopicID: OffsetCommit identifies topics by id
 //   - fetchByTopicID: OffsetFetch identifies topics by id
-//   - commitKnowsGroupID: OffsetCommit may return GROUP_ID_NOT_FOUND
+//   - commitByMemberEpoch: OffsetCommit may come from a member of a consumer or streams group
 const (
-	commitByTopicID    = 10
-	fetchByTopicID     = 10
-	commitKnowsGroupID = 9
+	commitByTopicID     = 10
+	fetchByTopicID      = 10
+	commitByMemberEpoch = 9
 )
 
 // maxAtomicOffsets is the largest number of offsets that a commit always writes as one batch. A larger commit is split
@@ -89,8 +89,10 @@ func (sh *shard) checkCommit(group string, c offsets.Committer, now int64) *kerr
 	switch {
 	case g == nil && c.Epoch < 0:
 		return nil
-	case g == nil && (c.Version >= commitKnowsGroupID && !c.Transactional || c.Version >= txnCommitByTopicID && c.Transactional):
-		return kerr.GroupIDNotFound
+	case g == nil && c.Transactional && c.Version >= txnCommitByTopicID:
+		return kerr.GroupIDNotFound // producers abort the transaction
+	case g == nil && !c.Transactional && c.Version >= commitByMemberEpoch:
+		return kerr.UnknownMemberID // Java's consumers know no GROUP_ID_NOT_FOUND
 	case g == nil:
 		return kerr.IllegalGeneration
 	}

@@ -113,7 +113,7 @@ func TestCommitsDependOnEarlierOperations(t *testing.T) {
 		h.lead(1)
 		var codes []int16
 		commit := func(generation int32) {
-			req := commitOf("g", "t", 9, 1)
+			req := commitOf("g", "t", 8, 1)
 			req.Generation, req.MemberID = generation, "m"
 			if generation < 0 {
 				req.MemberID = ""

@@ -69,11 +69,15 @@ func asOneGroup(r *kmsg.OffsetFetchResponse, g *kmsg.OffsetFetchResponseGroup) {
 // fetchGroup fetches the offsets of one group.
 func (s *Service) fetchGroup(g *kmsg.OffsetFetchRequestGroup, req *kmsg.OffsetFetchRequest, done func(kmsg.OffsetFetchResponseGroup)) {
 	known, unknown := s.splitFetch(g, req.Version)
+	memberID := ""
+	if g.MemberID != nil {
+		memberID = *g.MemberID
+	}
 	readGroup(s, g.Group,
 		func(sh *shard) kmsg.OffsetFetchResponseGroup {
 			_, committed := sh.find(g.Group)
 			if committed != nil {
-				if bad := committed.CheckFetch(g.MemberID, g.MemberEpoch); bad != nil {
+				if bad := committed.CheckFetch(memberID, g.MemberEpoch); bad != nil {
 					return fetchFailed(g, req.Version, bad.Code)
 				}
 			}

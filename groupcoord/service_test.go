@@ -250,7 +250,7 @@ func TestCommitErrors(t *testing.T) {
 		if p[0].ErrorCode != kerr.OffsetMetadataTooLarge.Code || p[1].ErrorCode != 0 {
 			t.Fatalf("metadata: %+v", p)
 		}
-		for version, want := range map[int16]int16{8: kerr.IllegalGeneration.Code, 9: kerr.GroupIDNotFound.Code} {
+		for version, want := range map[int16]int16{8: kerr.IllegalGeneration.Code, 9: kerr.UnknownMemberID.Code} {
 			req := commitOf("nobody", "t", version, 1)
 			req.Generation, req.MemberID = 3, "m"
 			if p := ask(h.svc.OffsetCommit, req).Topics[0].Partitions[0]; p.ErrorCode != want {

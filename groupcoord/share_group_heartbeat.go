@@ -35,7 +35,7 @@ type shareHeartbeat struct {
 func (b *shareHeartbeat) kind(sh *shard) modernKind { return sh.share }
 
 func (b *shareHeartbeat) decide(sh *shard, wasHeld bool, now int64) (_ *modern.Reply, _ bool, bad *modern.Refusal) {
-	if kind, g := sh.find(b.group); g != nil && kind != sh.share {
+	if kind, g := sh.find(b.group); g != nil && kind != sh.share && b.epoch == modern.EpochJoin {
 		return nil, false, notFound(sh.missing(b.group, sh.share))
 	}
 	if !wasHeld && b.epoch != modern.EpochLeave {

@@ -40,8 +40,8 @@ func (b *streamsHeartbeat) kind(sh *shard) modernKind { return sh.streams }
 // decide handles the heartbeat. A member that joins an empty classic group replaces that group, and keeps its offsets.
 func (b *streamsHeartbeat) decide(sh *shard, wasHeld bool, now int64) (_ *modern.Reply, exclusive bool, bad *modern.Refusal) {
 	var before []runtime.Record
-	if kind, g := sh.find(b.group); g != nil && kind != sh.streams {
-		if kind != sh.classic || !g.IsEmpty() || b.epoch != modern.EpochJoin {
+	if kind, g := sh.find(b.group); g != nil && kind != sh.streams && b.epoch == modern.EpochJoin {
+		if kind != sh.classic || !g.IsEmpty() {
 			return nil, false, notFound(sh.missing(b.group, sh.streams))
 		}
 		before = g.Tombstones()

@@ -76,7 +76,7 @@ func (g *Group) CheckCommit(c offsets.Committer) *kerr.Error {
 }
 
 // CheckFetch returns nil: any client may fetch offsets of a classic group.
-func (g *Group) CheckFetch(*string, int32) *kerr.Error { return nil }
+func (g *Group) CheckFetch(string, int32) *kerr.Error { return nil }
 
 // RefreshSession restarts the session of a member that committed offsets: a commit counts
 // as a heartbeat.

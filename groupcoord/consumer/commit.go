@@ -56,23 +56,11 @@ func (m *Member) stale() *kerr.Error {
 	return kerr.StaleMemberEpoch
 }
 
-// CheckFetch returns an error if the member may not fetch offsets. memberID is nil for a
-// client that is not a member.
-func (g *Group) CheckFetch(memberID *string, epoch int32) *kerr.Error {
-	if memberID == nil && epoch < 0 {
-		return nil
-	}
-	id := ""
-	if memberID != nil {
-		id = *memberID
-	}
-	m := g.Member(id)
-	switch {
-	case m == nil:
-		return kerr.UnknownMemberID
-	case m.Epoch != epoch:
+// CheckFetch returns an error if a member fetches offsets in another epoch than its own. Any other client may fetch
+// them, even a member that has expired: Java would throw UNKNOWN_MEMBER_ID out of poll, instead of joining again.
+func (g *Group) CheckFetch(memberID string, epoch int32) *kerr.Error {
+	if m := g.Member(memberID); m != nil && m.Epoch != epoch {
 		return m.stale()
-	default:
-		return nil
 	}
+	return nil
 }

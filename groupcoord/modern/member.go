@@ -57,7 +57,7 @@ func (g *Group[M]) Sender(id string, instance *string) (M, *Refusal) {
 		if m, ok := g.byID[id]; ok {
 			return m, nil
 		}
-		return none, Refuse(kerr.UnknownMemberID, "Member %s is not a member of group %s.", id, g.ID)
+		return none, UnknownMember(g.ID, id)
 	}
 	m, ok := g.statics[*instance]
 	switch {
@@ -67,6 +67,12 @@ func (g *Group[M]) Sender(id string, instance *string) (M, *Refusal) {
 		return none, Refuse(kerr.FencedInstanceID, "Static member %s with instance id %s was fenced by member %s.", id, *instance, m.member().ID)
 	}
 	return m, nil
+}
+
+// UnknownMember returns the error that makes a member join again. It also applies if the group has been deleted or
+// converted since the member's session expired, because GROUP_ID_NOT_FOUND is fatal for Java and librdkafka.
+func UnknownMember(group, id string) *Refusal {
+	return Refuse(kerr.UnknownMemberID, "Member %s is not a member of group %s.", id, group)
 }
 
 // Unreleased returns the error for a client that joins with the instance id of m, which has not left.

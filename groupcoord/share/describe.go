@@ -52,7 +52,7 @@ func (g *Group) Listed() kmsg.ListGroupsResponseGroup {
 func (g *Group) CheckCommit(offsets.Committer) *kerr.Error { return kerr.GroupIDNotFound }
 
 // CheckFetch returns an error, because share groups have no committed offsets.
-func (g *Group) CheckFetch(*string, int32) *kerr.Error { return kerr.GroupIDNotFound }
+func (g *Group) CheckFetch(string, int32) *kerr.Error { return kerr.GroupIDNotFound }
 
 // CheckOffsetDelete returns an error, because share groups have no committed offsets.
 func (g *Group) CheckOffsetDelete() *kerr.Error { return kerr.GroupIDNotFound }

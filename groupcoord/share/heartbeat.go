@@ -53,10 +53,10 @@ func (gs *Groups) Heartbeat(b *HeartbeatRequest, ctx modern.DecisionContext) (Re
 	r := b.Req
 	g := gs.Get(r.GroupID)
 	switch {
+	case g == nil && r.MemberEpoch != modern.EpochJoin:
+		return Reply{}, Decision{}, modern.UnknownMember(r.GroupID, r.MemberID)
 	case r.MemberEpoch == modern.EpochLeave:
 		return gs.leave(g, r, ctx)
-	case g == nil && r.MemberEpoch != modern.EpochJoin:
-		return Reply{}, Decision{}, modern.Refuse(kerr.GroupIDNotFound, "Share group %s not found.", r.GroupID)
 	case g == nil:
 		g = gs.createGroup(r.GroupID)
 	}
@@ -188,9 +188,6 @@ func (g *Group) interval(epoch int32) int32 {
 
 // leave removes a member from its group.
 func (gs *Groups) leave(g *Group, r *kmsg.ShareGroupHeartbeatRequest, ctx modern.DecisionContext) (Reply, Decision, *modern.Refusal) {
-	if g == nil {
-		return Reply{}, Decision{}, modern.Refuse(kerr.GroupIDNotFound, "Group %s not found.", r.GroupID)
-	}
 	m, bad := g.Sender(r.MemberID, nil)
 	if bad != nil {
 		return Reply{}, Decision{}, bad

@@ -47,19 +47,12 @@ func (m *Member) activeSince(t task, epoch int32) bool {
 	return ok && h.role == active && h.since <= epoch
 }
 
-// CheckFetch returns an error if the member may not fetch offsets. memberID is nil for a client that is
-// not a member.
-func (g *Group) CheckFetch(memberID *string, epoch int32) *kerr.Error {
-	switch {
-	case memberID == nil && epoch < 0:
-		return nil
-	case memberID == nil || g.Member(*memberID) == nil:
-		return kerr.UnknownMemberID
-	case g.Member(*memberID).epoch != epoch:
+// CheckFetch returns an error if a member fetches offsets in another epoch than its own, as in a consumer group.
+func (g *Group) CheckFetch(memberID string, epoch int32) *kerr.Error {
+	if m := g.Member(memberID); m != nil && m.epoch != epoch {
 		return kerr.StaleMemberEpoch
-	default:
-		return nil
 	}
+	return nil
 }
 
 // CheckOffsetDelete returns nil, because OffsetDelete is allowed in every state of the group.

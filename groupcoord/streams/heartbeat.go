@@ -31,10 +31,8 @@ func (gs *Groups) Heartbeat(b *HeartbeatRequest, before []runtime.Record, ctx mo
 	r := b.Req
 	g := gs.Get(r.Group)
 	switch {
-	case g == nil && r.MemberEpoch > 0:
-		return Reply{}, Decision{}, modern.Refuse(kerr.GroupIDNotFound, "Streams group %s not found.", r.Group)
-	case g == nil && r.MemberEpoch < 0:
-		return Reply{}, Decision{}, modern.Refuse(kerr.GroupIDNotFound, "Group %s not found.", r.Group)
+	case g == nil && r.MemberEpoch != modern.EpochJoin:
+		return Reply{}, Decision{}, modern.UnknownMember(r.Group, r.MemberID)
 	case g == nil:
 		g = gs.newGroup(r.Group)
 	}

@@ -91,7 +91,7 @@ func ReadResponse(c net.Conn, correlation int32, req kmsg.Request) (kmsg.Respons
 func pipelined(name string) []kmsg.Request {
 	commit := func(generation int32, offset int64, partitions ...int32) kmsg.Request {
 		r := kmsg.NewPtrOffsetCommitRequest()
-		r.Version, r.Group, r.Generation = 9, name, generation
+		r.Version, r.Group, r.Generation = 8, name, generation // later versions differ from Kafka's errors
 		if generation >= 0 {
 			r.MemberID = "nobody"
 		}
