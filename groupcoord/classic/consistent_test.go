@@ -84,7 +84,7 @@ func (g *Group) consistent() (alarms int, err error) {
 			alarms++
 		}
 	}
-	for _, set := range []bool{g.joinTimer.IsSet(), g.syncTimer.IsSet()} {
+	for _, set := range []bool{g.joinTimer.IsSet(), g.syncTimer.IsSet(), g.amendTimer.IsSet()} {
 		if set {
 			alarms++
 		}

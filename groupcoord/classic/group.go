@@ -4,7 +4,6 @@ import (
 	"fmt"
 
 	"github.com/gregorbroker/gregor/groupcoord/rebalance"
-	"github.com/gregorbroker/gregor/groupcoord/records"
 	"github.com/gregorbroker/gregor/groupcoord/timer"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -35,13 +34,14 @@ type Group struct {
 	awaiting int
 	unsynced int // members that have not sent SyncGroup
 
-	topics    map[string]struct{} // topics that any member subscribes to; nil: unknown
-	delay     initialDelay
-	written   bool // the group's record is in the log, or is being appended
-	joinTimer timer.Timer[timerTarget]
-	syncTimer timer.Timer[timerTarget]
-	history   rebalance.History
-	stored    *records.GroupMetadataValue // the last record, if it has static members
+	topics     map[string]struct{} // topics that any member subscribes to; nil: unknown
+	delay      initialDelay
+	written    bool // the group's record is in the log, or is being appended
+	joinTimer  timer.Timer[timerTarget]
+	syncTimer  timer.Timer[timerTarget]
+	history    rebalance.History
+	stored     []byte // the value of the last record, if it has members
+	amendTimer timer.Timer[timerTarget]
 }
 
 // pendingMember is a member id that was assigned with MEMBER_ID_REQUIRED.

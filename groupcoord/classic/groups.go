@@ -44,6 +44,7 @@ const (
 	pendingTimer                  // a member id was assigned and not used
 	joinTimer                     // the rebalance timeout has passed
 	syncTimer                     // joined members did not send SyncGroup
+	amendTimer                    // the pause between two amendments has passed
 )
 
 // Effects is the result of a call. The caller must append the record in the field Write, and pass the
@@ -113,7 +114,7 @@ const (
 	writeEmpty                       // the group has no members any more
 	writeAssignment                  // the leader sent the assignment
 	writeStatic                      // a static member rejoined with a new id
-	writeIDs                         // static members got new ids during a rebalance
+	writeAmendment                   // members have left or got new ids during a rebalance
 )
 
 // Rebalances returns the number of completed rebalances.
@@ -165,6 +166,7 @@ func (gs *Groups) remove(g *Group) {
 	}
 	gs.timers.Cancel(&g.joinTimer)
 	gs.timers.Cancel(&g.syncTimer)
+	gs.timers.Cancel(&g.amendTimer)
 	gs.notify(g, "")
 	delete(gs.byID, g.ID)
 }

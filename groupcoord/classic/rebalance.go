@@ -92,7 +92,7 @@ func (gs *Groups) complete(g *Group, now int64, e *Effects) {
 		return
 	}
 	e.log(g, fmt.Sprintf("%d members joined, led by %s", g.members.len(), g.leader))
-	e.Write = g.recordWithNewIDs()
+	e.Write = g.amendment()
 	for m := g.members.first; m != nil; m = m.next {
 		g.answerJoin(m, g.joined(m), e)
 		gs.restartSession(g, m, now)

@@ -41,6 +41,7 @@ func (gs *Groups) Leave(group string, members []kmsg.LeaveGroupRequestMember, no
 	case PreparingRebalance:
 		gs.maybeComplete(g, now, &e)
 	}
+	gs.storeDepartures(g, now, &e)
 	return out, e
 }
 
@@ -113,6 +114,8 @@ func (gs *Groups) Expire(now int64) Effects {
 		gs.joinDue(d.group, now, &e)
 	case syncTimer:
 		gs.syncDue(d.group, now, &e)
+	case amendTimer:
+		gs.storeDepartures(d.group, now, &e)
 	}
 	return e
 }
@@ -123,6 +126,7 @@ func (gs *Groups) sessionDue(g *Group, m *Member, now int64, e *Effects) {
 	}
 	gs.removeMember(g, m, e)
 	gs.memberLost(g, "session of member "+m.ID+" expired", now, e)
+	gs.storeDepartures(g, now, e)
 }
 
 // memberLost must be called after the group has lost a member, or a member id that was assigned and
@@ -151,4 +155,5 @@ func (gs *Groups) syncDue(g *Group, now int64, e *Effects) {
 		m = next
 	}
 	gs.prepare(g, "members did not sync in time", now, e)
+	gs.storeDepartures(g, now, e)
 }

@@ -1,10 +1,8 @@
 package classic
 
 import (
-	"bytes"
 	"slices"
 
-	"github.com/gregorbroker/gregor/groupcoord/records"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -156,49 +154,6 @@ func (g *Group) absentStatics() (n int) {
 		}
 	}
 	return n
-}
-
-// keepRecord keeps a copy of the group's last record for recordWithNewIDs.
-func (g *Group) keepRecord(v *records.GroupMetadataValue) {
-	g.stored = nil
-	if !slices.ContainsFunc(v.Members, func(m records.MemberMetadata) bool { return m.GroupInstanceID != nil }) {
-		return
-	}
-	g.stored = new(*v)
-	g.stored.Members = slices.Clone(v.Members)
-	for i := range g.stored.Members {
-		m := &g.stored.Members[i]
-		m.Subscription, m.Assignment = bytes.Clone(m.Subscription), bytes.Clone(m.Assignment)
-	}
-}
-
-// recordWithNewIDs returns the group's last record with the current ids of its static members, or nil if they
-// have not changed. The record of the next generation is written only with its assignment. A coordinator that
-// is elected before that would know a static member's former id, and fence the new one.
-func (g *Group) recordWithNewIDs() *PendingWrite {
-	if g.stored == nil {
-		return nil
-	}
-	v, changed := *g.stored, false
-	v.Members = slices.Clone(v.Members)
-	for i := range v.Members {
-		old := &v.Members[i]
-		if old.GroupInstanceID == nil {
-			continue
-		}
-		m := g.instances[*old.GroupInstanceID]
-		if m == nil || m.ID == old.MemberID {
-			continue
-		}
-		if v.Leader != nil && *v.Leader == old.MemberID {
-			v.Leader = &m.ID
-		}
-		old.MemberID, changed = m.ID, true
-	}
-	if !changed {
-		return nil
-	}
-	return &PendingWrite{Key: groupKey(g.ID), Value: records.AppendValue(nil, &v, recordVersion), group: g, kind: writeIDs}
 }
 
 // assignments returns the current assignments by member id.

@@ -137,6 +137,7 @@ func (w *world) written(t *testing.T, d *datadriven.TestData) {
 		code = codeByName(t, text(d, "error"))
 	} else {
 		w.log[string(write.Key)] = write.Value
+		w.replay(t, write.Key, write.Value, false)
 	}
 	w.effects(w.groups.WriteDone(write, code, code == 0 || d.HasArg("appended"), w.now))
 }
@@ -161,18 +162,22 @@ func (w *world) tick(t *testing.T, d *datadriven.TestData) {
 func (w *world) reload(t *testing.T) {
 	w.groups, w.flight = New(w.cfg), nil
 	for k, v := range w.log {
-		key, err := records.ParseKey([]byte(k))
-		if err != nil {
-			t.Fatal(err)
-		}
-		value, _, err := records.ParseValue(key, v)
-		if err != nil {
-			t.Fatal(err)
-		}
-		w.groups.Replay(key.(*records.GroupMetadataKey).Group, value.(*records.GroupMetadataValue), true, w.now)
+		w.replay(t, []byte(k), v, true)
 	}
 	w.effects(w.groups.Loaded(w.now))
 	w.state()
+}
+
+func (w *world) replay(t *testing.T, k, v []byte, loading bool) {
+	key, err := records.ParseKey(k)
+	if err != nil {
+		t.Fatal(err)
+	}
+	value, _, err := records.ParseValue(key, v)
+	if err != nil {
+		t.Fatal(err)
+	}
+	w.groups.Replay(key.(*records.GroupMetadataKey).Group, value.(*records.GroupMetadataValue), loading, w.now)
 }
 
 func (w *world) state() {

@@ -41,7 +41,7 @@ func TestRepeatedRequests(t *testing.T) {
 	for name, failover := range map[string]bool{"same coordinator": false, "after a failover": true} {
 		t.Run(name, func(t *testing.T) {
 			rig.Run(t, func(t *testing.T) {
-				c := newRepeater(t, failover)
+				c := newRepeater(t, failover, "1")
 				for _, cases := range []map[string]func(*repeater){repeatsOfProducers, repeatsOfClassicMembers, repeatsOfModernMembers} {
 					for _, c.name = range slices.Sorted(maps.Keys(cases)) {
 						cases[c.name](c)
@@ -61,10 +61,11 @@ type repeater struct {
 	session     *rig.Session
 }
 
-func newRepeater(t *testing.T, failover bool) *repeater {
+func newRepeater(t *testing.T, failover bool, classicSize string) *repeater {
 	c := &repeater{failover: failover, coordinator: 1, Ward: rig.NewWard(t, map[string]string{
 		"auto.leader.rebalance.enable": "false", "gregor.group.heartbeat.hold.max.ms": "0",
-		"group.max.size": "1", "group.consumer.max.size": "2", "group.streams.max.size": "2", "group.share.max.size": "1",
+		"group.max.size": classicSize, "group.consumer.max.size": "2",
+		"group.streams.max.size": "2", "group.share.max.size": "1",
 		"group.initial.rebalance.delay.ms": "0", "group.streams.initial.rebalance.delay.ms": "0",
 		"group.consumer.assignment.interval.ms": "0", "group.streams.assignment.interval.ms": "0",
 	}, nil, nil)}
@@ -107,7 +108,7 @@ func (c *repeater) ask(req kmsg.Request, want ...error) (resp kmsg.Response) {
 			c.Fatalf("%s: %v", what, err)
 		}
 		err = errorOf(resp)
-		return !kerr.IsRetriable(err) && err != kerr.ConcurrentTransactions
+		return slices.Contains(want, err) || !kerr.IsRetriable(err) && err != kerr.ConcurrentTransactions
 	})
 	if (err != nil || want != nil) && !slices.Contains(want, err) {
 		c.Errorf("%s got %v, want %v", what, err, want)
