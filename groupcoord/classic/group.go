@@ -188,6 +188,7 @@ func (g *Group) countProtocols(m *Member, n int) {
 func (g *Group) update(m *Member, req *kmsg.JoinGroupRequest, ticket Ticket) {
 	g.setTerms(m, req.Protocols, req.RebalanceTimeoutMillis, req.SessionTimeoutMillis)
 	g.setHeldJoin(m, ticket)
+	m.loaded = false
 }
 
 func (g *Group) setTerms(m *Member, protocols []kmsg.JoinGroupRequestProtocol, rebalance, session int32) {

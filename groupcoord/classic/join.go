@@ -39,13 +39,16 @@ func (gs *Groups) Join(j JoinRequest, now int64) Effects {
 		g = gs.Ensure(j.Req.Group, now)
 		g.written = false
 	}
-	switch {
+	switch mismatch := g.checkProtocols(j.Req); {
 	case !gs.hasCapacity(g, j.Req):
 		j.refuse(&e, "", kerr.GroupMaxSizeReached)
 		gs.evict(g, j.Req.MemberID)
 		gs.maybeComplete(g, now, &e) // the rebalance may have waited only for the evicted member
-	case !g.accepts(j.Req.ProtocolType, j.Req.Protocols):
-		j.refuse(&e, j.Req.MemberID, kerr.InconsistentGroupProtocol)
+	case mismatch != nil:
+		j.refuse(&e, j.Req.MemberID, mismatch)
+		if mismatch.Retriable {
+			gs.rebalanceOrComplete(g, "a new member lacks the protocol of the loaded members", now, &e)
+		}
 	case j.Req.MemberID == "":
 		gs.joinNew(g, &j, now, &e)
 	default:

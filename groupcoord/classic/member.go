@@ -25,6 +25,7 @@ type Member struct {
 	heldJoin     Ticket // waiting JoinGroup
 	heldSync     Ticket // waiting SyncGroup
 	isNew        bool   // its first JoinGroup is not answered yet; the member may expire although this request waits
+	loaded       bool   // has not joined at this coordinator, so Protocols contains only the selected one
 	unsynced     bool   // has not sent SyncGroup in this generation
 	joinedOn     uint32 // the connection of the JoinGroup that has created the member id
 	refusedOn    uint32 // an older connection whose JoinGroup was taken for a late copy

@@ -2,27 +2,56 @@ package classic
 
 import (
 	"encoding/binary"
+	"slices"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // consumerType is the protocol type of consumers, whose metadata format is known.
 const consumerType = "consumer"
 
-// accepts returns true if a member with these protocols may join the group.
-func (g *Group) accepts(kind string, protocols []kmsg.JoinGroupRequestProtocol) bool {
-	if g.state == Empty {
-		return kind != "" && len(protocols) > 0
+// checkProtocols returns an error unless all other members support one of the request's protocols. A record has only
+// the selected protocol of each member. If loaded members may support more, the error is retriable, and the caller
+// must start a rebalance, in which they send their lists.
+func (g *Group) checkProtocols(r *kmsg.JoinGroupRequest) *kerr.Error {
+	switch {
+	case r.ProtocolType == "", g.state != Empty && r.ProtocolType != g.protocolType:
+		return kerr.InconsistentGroupProtocol
+	case slices.ContainsFunc(r.Protocols, g.allSupport):
+		return nil
 	}
-	if kind != g.protocolType || g.protocolType == "" {
-		return false
+	sender := g.members.byID[r.MemberID]
+	if r.InstanceID != nil {
+		sender = g.instances[*r.InstanceID]
 	}
-	for i := range protocols {
-		if g.supported[protocols[i].Name] == g.members.len() {
-			return true
+	known, loaded := 0, 0
+	support := map[string]int{} // among the known members
+	for m := g.members.first; m != nil; m = m.next {
+		switch {
+		case m == sender:
+		case m.loaded:
+			loaded++
+		default:
+			known++
+			for i := range m.Protocols {
+				support[m.Protocols[i].Name]++
+			}
 		}
 	}
-	return false
+	isPossible := func(p kmsg.JoinGroupRequestProtocol) bool { return support[p.Name] == known }
+	switch {
+	case !slices.ContainsFunc(r.Protocols, isPossible):
+		return kerr.InconsistentGroupProtocol
+	case loaded > 0:
+		return kerr.CoordinatorLoadInProgress
+	default:
+		return nil
+	}
+}
+
+func (g *Group) allSupport(p kmsg.JoinGroupRequestProtocol) bool {
+	return g.supported[p.Name] == g.members.len()
 }
 
 // selectProtocol returns the protocol with the most votes. Each member votes for the first protocol in

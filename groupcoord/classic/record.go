@@ -142,6 +142,7 @@ func (g *Group) addLoaded(r *records.MemberMetadata) {
 	m := &Member{
 		ID: r.MemberID, InstanceID: r.GroupInstanceID, ClientID: r.ClientID, Host: r.ClientHost,
 		RebalanceTimeout: r.RebalanceTimeout, SessionTimeout: r.SessionTimeout, Assignment: bytes.Clone(r.Assignment),
+		loaded: true,
 	}
 	if m.RebalanceTimeout == -1 { // records of version 0 have no rebalance timeout
 		m.RebalanceTimeout = m.SessionTimeout

@@ -15,6 +15,7 @@ type staticSwap struct {
 	member         *Member // the new member
 	leader         string  // the group's leader before the replacement
 	protocols      []kmsg.JoinGroupRequestProtocol
+	loaded         bool
 	rebalance      int32
 	session        int32
 	skipAssignment bool // the client understands SkipAssignment
@@ -31,7 +32,7 @@ func (gs *Groups) replaceStatic(g *Group, old *Member, id string, j *JoinRequest
 		return
 	}
 	swap := &staticSwap{
-		oldID: old.ID, leader: g.leader, protocols: old.Protocols,
+		oldID: old.ID, leader: g.leader, protocols: old.Protocols, loaded: old.loaded,
 		rebalance: old.RebalanceTimeout, session: old.SessionTimeout,
 		skipAssignment: j.Req.Version >= versionSkipAssignment,
 	}
@@ -127,7 +128,7 @@ func (gs *Groups) staticWritten(g *Group, w *PendingWrite, code int16, now int64
 	if code != 0 {
 		g.setHeldJoin(m, 0)
 		g.setTerms(m, s.protocols, s.rebalance, s.session)
-		gs.swap(g, m, s.oldID, now, e)
+		gs.swap(g, m, s.oldID, now, e).loaded = s.loaded
 		resp := g.joined(m)
 		resp.MemberID, resp.ErrorCode, resp.LeaderID, resp.Members = "", code, s.leader, nil
 		e.Joins = append(e.Joins, JoinReply{w.ticket, resp})

@@ -42,9 +42,12 @@ func (g *Group) checkSync(req *kmsg.SyncGroupRequest) *kerr.Error {
 	if !g.isCurrent(req.Generation) {
 		return kerr.IllegalGeneration
 	}
-	if req.ProtocolType != nil && *req.ProtocolType != g.protocolType ||
-		req.Protocol != nil && (g.protocol == nil || *req.Protocol != *g.protocol) {
+	if req.ProtocolType != nil && *req.ProtocolType != g.protocolType {
 		return kerr.InconsistentGroupProtocol
+	}
+	// A client repeats the protocol of its JoinGroup response. That differs if the group was converted since.
+	if req.Protocol != nil && (g.protocol == nil || *req.Protocol != *g.protocol) {
+		return kerr.RebalanceInProgress
 	}
 	return nil
 }

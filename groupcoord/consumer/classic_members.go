@@ -2,6 +2,7 @@ package consumer
 
 import (
 	"bytes"
+	"slices"
 
 	"github.com/gregorbroker/gregor/groupcoord/modern"
 	"github.com/gregorbroker/gregor/groupcoord/records"
@@ -13,6 +14,8 @@ import (
 // step remains, the member's heartbeats are answered with REBALANCE_IN_PROGRESS. JoinGroup performs
 // the step and returns the epoch as generation. SyncGroup returns the assignment. Neither request
 // waits for other members.
+//
+// The coordinator assigns the partitions, so the members need no common assignor. Only a downgrade does.
 
 // fromVersionMemberID is the first version of JoinGroup in which a dynamic member receives
 // an id before it joins (KIP-394).
@@ -50,7 +53,7 @@ func (gs *Groups) JoinClassic(g *Group, j *JoinClassic, ctx modern.DecisionConte
 		return Joined{}, Decision{}, newRefusal(kerr.InconsistentGroupProtocol, "")
 	case full != nil:
 		return Joined{}, Decision{}, full
-	case !g.supports(r):
+	case r.ProtocolType != ProtocolType || len(r.Protocols) == 0:
 		return Joined{}, Decision{}, newRefusal(kerr.InconsistentGroupProtocol, "")
 	case r.MemberID == "" && r.InstanceID == nil && r.Version >= fromVersionMemberID:
 		return Joined{MemberID: id, Code: kerr.MemberIDRequired, Generation: -1}, Decision{}, nil
@@ -93,7 +96,7 @@ func (gs *Groups) JoinClassic(g *Group, j *JoinClassic, ctx modern.DecisionConte
 // classic protocol.
 func (c *change) joinClassic(d *draft, replaced *Member, before *MemberMetadata, epoch int32, changed bool, reported ReportedPartitions) (Decision, *modern.Refusal) {
 	g := c.g
-	if replaced == nil || replaced.Classic != nil || !c.gs.downgradesTo(g) {
+	if replaced == nil || replaced.Classic != nil || !c.gs.downgradesTo(g, d) {
 		to := c.retarget(d, before, epoch)
 		bad := c.reconcile(d, to, changed, reported)
 		return c.decision(), bad
@@ -105,11 +108,13 @@ func (c *change) joinClassic(d *draft, replaced *Member, before *MemberMetadata,
 	return c.downgrade(nil, d), nil
 }
 
-// downgradesTo reports whether the group can be converted to a classic group when a classic member
+// downgradesTo reports whether the group can be converted to a classic group when the classic member d
 // replaces a member that uses the consumer protocol. The replaced member must be the last one with
 // this protocol.
-func (gs *Groups) downgradesTo(g *Group) bool {
-	return gs.cfg.Downgrade && g.classic == len(g.List)-1 && len(g.List) <= gs.cfg.ClassicMaxSize
+func (gs *Groups) downgradesTo(g *Group, d *draft) bool {
+	allSupport := func(p records.ClassicProtocol) bool { return g.protocols[p.Name] == g.classic }
+	return gs.cfg.Downgrade && g.classic == len(g.List)-1 && len(g.List) <= gs.cfg.ClassicMaxSize &&
+		slices.ContainsFunc(d.Classic.SupportedProtocols, allSupport)
 }
 
 // admitClassic returns a draft of the member with this id. If the group does not have this member, the
@@ -123,19 +128,6 @@ func (c *change) admitClassic(id string, r *kmsg.JoinGroupRequest) (*draft, *mod
 		return nil, bad
 	}
 	return draftOf(id, m), nil
-}
-
-// supports returns true if the group supports one of the member's protocols.
-func (g *Group) supports(r *kmsg.JoinGroupRequest) bool {
-	if r.ProtocolType != ProtocolType {
-		return false
-	}
-	for i := range r.Protocols {
-		if g.protocols[r.Protocols[i].Name] == g.classic {
-			return true
-		}
-	}
-	return false
 }
 
 // takeClassic applies a JoinGroup to the draft.
@@ -213,8 +205,7 @@ func (gs *Groups) SyncClassic(g *Group, r *kmsg.SyncGroupRequest, ctx modern.Dec
 		return nil, bad
 	case r.Generation != m.Epoch:
 		return nil, kerr.IllegalGeneration
-	case r.ProtocolType != nil && *r.ProtocolType != ProtocolType,
-		r.Protocol != nil && metadataFor(m.Classic.SupportedProtocols, *r.Protocol) == nil: // the classic group may have chosen it
+	case r.ProtocolType != nil && *r.ProtocolType != ProtocolType:
 		return nil, kerr.InconsistentGroupProtocol
 	case g.AssignmentEpoch > m.Epoch && m.Status != MemberUnrevoked:
 		m.expectJoin(ctx.Now)

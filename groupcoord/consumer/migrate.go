@@ -2,6 +2,7 @@ package consumer
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/gregorbroker/gregor/groupcoord/assignor"
@@ -128,9 +129,10 @@ func (gs *Groups) checkUpgrade(old *ClassicGroup) *modern.Refusal {
 	}
 }
 
-// cooperativeSticky is a standard assignor whose assignments may contain user data. librdkafka copies it from the member's
-// subscription, and does not need it. A custom assignor may depend on its user data, which a consumer group cannot supply.
-const cooperativeSticky = "cooperative-sticky"
+// builtInAssignors need no user data in their assignments. There may be some: librdkafka copies it from the
+// subscription for cooperative-sticky, and that assignment remains until a rebalance with another assignor has ended.
+// A custom assignor may depend on its user data, which a consumer group cannot supply.
+var builtInAssignors = []string{"range", "roundrobin", "sticky", "cooperative-sticky"}
 
 // upgraded returns a member of a classic group as a member of a consumer group. Revoking contains all partitions that
 // the member has reported in its last JoinGroup.
@@ -149,7 +151,7 @@ func (gs *Groups) upgraded(old *ClassicGroup, m *ClassicMember, ctx modern.Decis
 		if err := a.ReadFrom(m.Assignment); err != nil || a.Version < 0 {
 			return nil, malformed
 		}
-		if len(a.UserData) > 0 && *old.Protocol != cooperativeSticky {
+		if len(a.UserData) > 0 && !slices.Contains(builtInAssignors, *old.Protocol) {
 			return nil, newRefusal(kerr.GroupIDNotFound, "Cannot upgrade classic group "+old.ID+" to consumer group because an unsupported custom assignor is in use. "+
 				"Please refer to the documentation or switch to a default assignor before re-attempting the upgrade.")
 		}
@@ -238,12 +240,18 @@ func ownedOf(topics []kmsg.ConsumerMemberAssignmentTopic, epoch int32, img moder
 // downgrades reports whether the group becomes a classic group when the given members leave.
 func (gs *Groups) downgrades(g *Group, leaving []*Member) bool {
 	left, classic := len(g.List)-len(leaving), g.classic
+	support := maps.Clone(g.protocols)
 	for _, m := range leaving {
-		if m.Classic != nil {
-			classic--
+		if m.Classic == nil {
+			continue
+		}
+		classic--
+		for i := range m.Classic.SupportedProtocols {
+			support[m.Classic.SupportedProtocols[i].Name]--
 		}
 	}
-	return gs.cfg.Downgrade && left > 0 && left == classic && left <= gs.cfg.ClassicMaxSize
+	shareAssignor := slices.Contains(slices.Collect(maps.Values(support)), left)
+	return gs.cfg.Downgrade && left > 0 && left == classic && left <= gs.cfg.ClassicMaxSize && shareAssignor
 }
 
 // downgrade removes the leaving members and converts the group to the classic protocol. If the draft d

@@ -35,7 +35,10 @@ func TestUpgradesThatAreRefused(t *testing.T) {
 		"in its first joining": {group: func(g *ClassicGroup) { g.Protocol = nil }, want: kerr.CoordinatorLoadInProgress},
 		"bad metadata":         {group: func(g *ClassicGroup) { g.Members[0].Protocols[0].Metadata = []byte{0, 1, 9} }, want: kerr.GroupIDNotFound},
 		"bad assignment":       {group: func(g *ClassicGroup) { g.Members[0].Assignment = []byte{0, 1, 9} }, want: kerr.GroupIDNotFound},
-		"custom assignor":      {group: func(g *ClassicGroup) { g.Members[0].Assignment = assigned([]byte("x")) }, want: kerr.GroupIDNotFound},
+		"custom assignor": {want: kerr.GroupIDNotFound, group: func(g *ClassicGroup) {
+			g.Protocol = new("custom")
+			g.Members[0].Assignment = assigned([]byte("x"))
+		}},
 	} {
 		cfg := testConfig()
 		if x.config != nil {
