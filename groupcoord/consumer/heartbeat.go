@@ -258,7 +258,7 @@ func (c *change) join(id string, instance *string, classic bool) (*draft, *moder
 	case m.ID == id:
 		return draftOf(id, m), nil
 	}
-	return nil, m.Unreleased(id)
+	return nil, m.Unreleased(id, c.ctx.Now)
 }
 
 // replace returns a draft for a client that has rejoined with the instance id of the static member m.

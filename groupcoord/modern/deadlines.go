@@ -51,7 +51,10 @@ func (m *Member) SessionTimeout() int32 {
 }
 
 // RestartSession restarts the member's session timer.
-func (m *Member) RestartSession(now int64) { m.Expect(Heartbeat, m.SessionTimeout(), now) }
+func (m *Member) RestartSession(now int64) {
+	m.heardSince = true
+	m.Expect(Heartbeat, m.SessionTimeout(), now)
+}
 
 // Expect gives the member `limit` ms from now for a step.
 func (m *Member) Expect(step Step, limit int32, now int64) {
@@ -155,6 +158,6 @@ func (t *tableState) Retry(d *Decision, now int64) {
 		}
 	}
 	if m := d.Left; m != nil && m.in.stored && !m.removed {
-		m.RestartSession(now + RetryAfter - int64(m.SessionTimeout()))
+		m.Expect(Heartbeat, m.SessionTimeout(), now+RetryAfter-int64(m.SessionTimeout()))
 	}
 }

@@ -22,6 +22,9 @@ type Member struct {
 	removed  bool
 	notified bool // in tableState.notifications
 	timers   [stepCount]Timer
+
+	contestedAt int64 // ms, when another client asked for the member's instance id
+	heardSince  bool  // the member has sent a heartbeat since contestedAt
 }
 
 func (m *Member) member() *Member { return m }
@@ -75,8 +78,17 @@ func UnknownMember(group, id string) *Refusal {
 	return Refuse(kerr.UnknownMemberID, "Member %s is not a member of group %s.", id, group)
 }
 
-// Unreleased returns the error for a client that joins with the instance id of m, which has not left.
-func (m *Member) Unreleased(id string) *Refusal {
+// Unreleased returns the error for a client that joins with the instance id of m, which has not left. The client may
+// be m itself, after a crash or a lost leave. It therefore retries until m expires, and gets the fatal
+// UNRELEASED_INSTANCE_ID only after a heartbeat has shown that both are running.
+func (m *Member) Unreleased(id string, now int64) *Refusal {
+	if now > m.contestedAt+int64(m.SessionTimeout()) {
+		m.contestedAt, m.heardSince = now, false
+	}
+	if !m.heardSince {
+		return Refuse(kerr.CoordinatorLoadInProgress, "Instance id %s is owned by member %s until its session expires.",
+			*m.instance, m.ID)
+	}
 	return Refuse(kerr.UnreleasedInstanceID, "Static member %s with instance id %s cannot join the group because the instance id is owned by %s member.",
 		id, *m.instance, m.ID)
 }

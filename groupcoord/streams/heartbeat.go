@@ -100,7 +100,7 @@ func (c *change) join(r *kmsg.StreamsGroupHeartbeatRequest) *modern.Refusal {
 		return g.CheckSize(r.MemberID, r.InstanceID)
 	}
 	if other := g.Member(r.MemberID); m.epoch != modern.EpochLeaveStatic || other != nil && other != m {
-		return m.Unreleased(r.MemberID)
+		return m.Unreleased(r.MemberID, c.ctx.Now)
 	}
 	c.old, c.replaced, c.draft = m, m, draftOf(r.MemberID, m)
 	d := c.draft

@@ -126,12 +126,14 @@ func (c *repeater) joinAndLeave(beat func(member string, instance *string, epoch
 	i := new("i")
 	c.repeat(beat("a", i, 0), "MemberEpoch", assignment)
 	c.repeat(beat("b", nil, 0), "MemberEpoch", assignment)
+	c.ask(beat("second instance", i, 0), kerr.CoordinatorLoadInProgress) // "a" may have crashed
+	c.ask(beat("a", i, 0))
 	c.ask(beat("second instance", i, 0), kerr.UnreleasedInstanceID)
 	c.ask(beat("c", new("other"), 0), kerr.GroupMaxSizeReached)
 	c.repeat(beat("a", i, -2))
 	c.repeat(beat("restarted", i, 0), "MemberEpoch", assignment)
 	c.ask(beat("a", i, 2), kerr.FencedInstanceID)
-	c.ask(beat("a", i, 0), kerr.UnreleasedInstanceID)
+	c.ask(beat("a", i, 0), kerr.CoordinatorLoadInProgress)
 	c.ask(beat("b", nil, -1))
 	c.reconnect()
 	c.ask(beat("b", nil, -1), kerr.UnknownMemberID) // clients take this for success
