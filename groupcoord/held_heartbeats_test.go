@@ -329,7 +329,7 @@ func TestPacedHeartbeatsAreAnsweredWithinTheirInterval(t *testing.T) {
 			}
 			intervals = append(intervals, a.last.HeartbeatIntervalMillis)
 		}
-		if got := fmt.Sprint(slices.Compact(intervals)); got != "[500 5000]" {
+		if got := fmt.Sprint(slices.Compact(intervals)); got != "[500 4100]" {
 			t.Fatalf("each change of the interval leaves the member without a held heartbeat: %s", got)
 		}
 		h.resign()

@@ -1,16 +1,10 @@
 package classic
 
 import (
+	"github.com/gregorbroker/gregor/protocol/clienttimes"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
-
-// maxHold limits how long the coordinator may hold a heartbeat before it answers, in ms. The best
-// limit would be the client's heartbeat.interval.ms, but the protocol does not transmit it. maxHold is
-// therefore the default of this setting. If a client has a shorter interval, its next heartbeat may be
-// late by the difference. The member's session does not expire, because the method MaxHold also limits
-// the time to a third of the session timeout.
-const maxHold = 3000
 
 // notification identifies a member whose next heartbeat will be answered with an error; an
 // empty member means all members of the group.
@@ -45,7 +39,7 @@ func (gs *Groups) MaxHold(req *kmsg.HeartbeatRequest) int64 {
 	if g == nil || req.InstanceID != nil || gs.CheckHeartbeat(req) != nil {
 		return 0
 	}
-	return min(maxHold, int64(g.members.byID[req.MemberID].SessionTimeout)/3)
+	return min(clienttimes.ClassicHold, int64(g.members.byID[req.MemberID].SessionTimeout)/3)
 }
 
 // CheckHeartbeat returns the current answer to a held heartbeat. Unlike Heartbeat it does not restart

@@ -6,6 +6,7 @@ import (
 
 	"github.com/gregorbroker/gregor/groupcoord/modern"
 	"github.com/gregorbroker/gregor/groupcoord/records"
+	"github.com/gregorbroker/gregor/protocol/clienttimes"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -254,7 +255,7 @@ func (gs *Groups) MaxHoldClassic(g *Group, member string) int64 {
 	if m == nil || m.Classic == nil {
 		return 0
 	}
-	return min(gs.MaxHold(g.ID), int64(m.SessionTimeout()/3))
+	return min(gs.MaxHold(g.ID), clienttimes.ClassicHold, int64(m.SessionTimeout()/3))
 }
 
 // checkRejoin returns REBALANCE_IN_PROGRESS if the member has to rejoin.
