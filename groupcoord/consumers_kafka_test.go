@@ -61,11 +61,27 @@ func TestConsumerGroupsEqualKafkas(t *testing.T) {
 		s.do = h.roundTrip
 		s.written = func() [][2][]byte { return h.written(t) }
 		s.tell()
-		if diff := cmp.Diff(withRebalanceAfterDowngrade(withRepeatedAssignment(strings.Split(string(want), "\n"))), strings.Split(s.out.String(), "\n")); diff != "" {
+		lines := strings.Split(withoutFatalErrors(string(want)), "\n")
+		lines = withRebalanceAfterDowngrade(withRepeatedAssignment(lines))
+		if diff := cmp.Diff(lines, strings.Split(s.out.String(), "\n")); diff != "" {
 			t.Fatalf("Kafka (-) and the service (+) differ:\n%s", diff)
 		}
 		h.svc.Close()
 	})
+}
+
+// withoutFatalErrors changes Kafka's answers to members that may only have been paused or restarted.
+func withoutFatalErrors(text string) string {
+	for from, to := range map[string]string{
+		`(\w+)(@-?[1-9]) -> GROUP_ID_NOT_FOUND ".*[gG]roup (\w+) (is )?not .*`: `$1$2 -> UNKNOWN_MEMBER_ID ` +
+			`"Member $1 is not a member of group $3."`,
+		`UNRELEASED_INSTANCE_ID .*`: `COORDINATOR_LOAD_IN_PROGRESS ` +
+			`"Instance id i is owned by member a until its session expires."`,
+		`(fetch .*) UNKNOWN_MEMBER_ID topics=0`: "$1 ok topics=1",
+	} {
+		text = regexp.MustCompile(from).ReplaceAllString(text, to)
+	}
+	return text
 }
 
 // withRepeatedAssignment changes Kafka's answers to two heartbeats in the previous epoch, one with the member's

@@ -52,11 +52,26 @@ func TestAnswersEqualKafkas(t *testing.T) {
 		h.lead(1)
 		x := &script{do: h.roundTrip}
 		x.play(h.topics["t"].id)
-		if diff := cmp.Diff(strings.Split(string(want), "\n"), strings.Split(x.out.String(), "\n")); diff != "" {
+		lines := withRejoins(strings.Split(string(want), "\n"))
+		if diff := cmp.Diff(lines, strings.Split(x.out.String(), "\n")); diff != "" {
 			t.Fatalf("Kafka (-) and the service (+) differ:\n%s", diff)
 		}
 		h.svc.Close()
 	})
+}
+
+// withRejoins changes two of Kafka's fatal errors: for a commit to a deleted group, and for a SyncGroup with another
+// protocol name.
+func withRejoins(lines []string) []string {
+	for i := 1; i < len(lines); i++ {
+		if strings.HasPrefix(lines[i], "  commit ") {
+			lines[i] = strings.Replace(lines[i], "GROUP_ID_NOT_FOUND", "UNKNOWN_MEMBER_ID", 1)
+		}
+		if strings.HasPrefix(lines[i-1], "  sync v4 -> ILLEGAL_GENERATION") {
+			lines[i] = strings.Replace(lines[i], "INCONSISTENT_GROUP_PROTOCOL", "REBALANCE_IN_PROGRESS", 1)
+		}
+	}
+	return lines
 }
 
 func (x *script) join(v int16, group, member string, inst *string, session, rebalance int32, typ string, protos ...string) *kmsg.JoinGroupResponse {

@@ -13,6 +13,10 @@ type Allowed struct {
 	Title, Path, Reason string
 }
 
+const rejoinsMissingGroup = "A heartbeat of a member whose group was deleted, or has another type by now, is " +
+	"answered UNKNOWN_MEMBER_ID, so the member joins again. Kafka answers GROUP_ID_NOT_FOUND, which is fatal for " +
+	"Java and librdkafka (KAFKA-21857)"
+
 // allowed lists the accepted differences between gregor and Apache Kafka. Their reasons are
 // printed in docs/reference/compatibility.md without the titles, so each names its request.
 var allowed = []Allowed{
@@ -24,7 +28,19 @@ var allowed = []Allowed{
 	{aboutConfiguration, `^AlterConfigs .*: same resource twice$`, ``, "An AlterConfigs that names a resource twice is answered INVALID_REQUEST. Kafka fails with an internal error and never answers"},
 	{aboutConfiguration, `^IncrementalAlterConfigs .*: operation that is none$`, `^1 `, "An IncrementalAlterConfigs with an unknown operation is answered INVALID_REQUEST with a reason. Kafka answers UNKNOWN_SERVER_ERROR"},
 	{aboutController, `^FetchSnapshot .*: snapshot (in a future epoch|in an old epoch|of another topic)$`, ``, "A FetchSnapshot for another epoch or topic is answered with the partition's error and the leader, which Kafka's followers understand. Kafka fails while it encodes this response, and answers UNKNOWN_SERVER_ERROR"},
-	{aboutGroups, `^OffsetFetch .*: in an epoch, but by nobody$`, `ErrorCode$`, "An OffsetFetch with a member epoch but no member is answered UNKNOWN_MEMBER_ID. Kafka answers UNKNOWN_SERVER_ERROR"},
+	{aboutGroups, `^OffsetFetch .*: (in an epoch, but by nobody|` +
+		`streams: by (a member that has left|an unknown member))$`,
+		`^1 Groups`, "An OffsetFetch of an unknown member gets the offsets. Kafka answers UNKNOWN_MEMBER_ID, which " +
+			"Java throws out of `poll`"},
+	{aboutGroups, `^(Consumer|Share|Streams)GroupHeartbeat .*: (a group|two topics|member of a classic group|` +
+		`(epoch of|leaves) a group that is not there|leaves a consumer group|(leaves|stays in) an unknown group)$`,
+		`1 ErrorCode$`, rejoinsMissingGroup},
+	{aboutGroups, `^OffsetCommit v(9|10): a generation of a group that is none$`, `ErrorCode$`,
+		"An OffsetCommit of a member whose group was deleted is answered UNKNOWN_MEMBER_ID from version 9 on. " +
+			"Kafka answers GROUP_ID_NOT_FOUND, which Java's consumers do not expect"},
+	{aboutGroups, `^SyncGroup .*: other protocol$`, `^1 ErrorCode$`, "A SyncGroup with another protocol name than " +
+		"the group's is answered REBALANCE_IN_PROGRESS. Kafka answers INCONSISTENT_GROUP_PROTOCOL, which can end a " +
+		"member during a rollback to the classic protocol (KAFKA-21858)"},
 	{aboutTransactions, `^InitProducerID .*: in a transaction, epoch of the (past|future)$`, `ErrorCode$`, "An InitProducerId with another epoch than the producer's is refused as fenced, also during a transaction. Kafka aborts that transaction, so a zombie can end its successor"},
 	{aboutShareGroups, `^ShareGroupHeartbeat .*: previous epoch$`, `Assignment`, "A ShareGroupHeartbeat in the member's previous epoch gets the assignment again, because the member has missed a response. Kafka leaves it out"},
 	{aboutShareGroups, `^ShareFetch .*: an unknown topic, acked$`, ``, "A ShareFetch that acknowledges records of an unknown topic is answered UNKNOWN_TOPIC_ID. Kafka answers UNKNOWN_SERVER_ERROR"},
@@ -41,6 +57,13 @@ var allowed = []Allowed{
 var allowedStreams = []Allowed{
 	{aboutStreamsGroups, `^StreamsGroupHeartbeat .*: empty group: changed topology in (the same|a later) epoch$`, ``, "A streams group without members accepts a changed topology, and keeps its offsets. Kafka answers INVALID_REQUEST until the group is deleted"},
 	{aboutStreamsGroups, `^StreamsGroupHeartbeat .*: (copartition group with a wrong index|subtopology twice|topology in a negative epoch)$`, `^1 Error(Code|Message)$`, "A topology with a negative epoch, a repeated subtopology or a wrong index in a copartition group is answered STREAMS_INVALID_TOPOLOGY. Kafka answers UNKNOWN_SERVER_ERROR"},
+	{aboutStreamsGroups, `^StreamsGroupHeartbeat .*: joins (an? (empty )?\w+ group|a group that has only offsets)$`,
+		`^2 ErrorCode$`, "A StreamsGroupHeartbeat that does not join is answered UNKNOWN_MEMBER_ID by a group of " +
+			"another type. Kafka answers GROUP_ID_NOT_FOUND"},
+	{aboutGroups, `^StreamsGroupHeartbeat .*: static: instance is in use$`, `^1 ErrorCode$`, "A member of a " +
+		"consumer or streams group that joins with the instance id of another one gets the retriable " +
+		"COORDINATOR_LOAD_IN_PROGRESS, until that member expires or sends a heartbeat. Kafka answers " +
+		"UNRELEASED_INSTANCE_ID at once, which ends a static member that restarts after a crash"},
 	{aboutStreamsGroups, `^StreamsGroupHeartbeat .*: static: joins again$`, ``, "A static member of a streams group may join again with its member id, as after a lost response. Kafka answers UNRELEASED_INSTANCE_ID"},
 	{aboutStreamsGroups, `^StreamsGroupHeartbeat .*: tag twice$`, `^1 Error(Code|Message)$`, "A StreamsGroupHeartbeat that has a client tag twice is answered INVALID_REQUEST. Kafka answers UNKNOWN_SERVER_ERROR"},
 	{aboutStreamsGroups, `^StreamsGroupHeartbeat .*: endpoint and a missing source$`, ``, "A member with `application.server` gets the status about a missing source topic, like other members. Kafka answers UNKNOWN_SERVER_ERROR"},

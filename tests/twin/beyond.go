@@ -90,6 +90,14 @@ var beyond = []struct {
 		"A JoinGroup with a malformed subscription to a consumer group is answered INCONSISTENT_GROUP_PROTOCOL (KAFKA-20662). A SyncGroup to a loading coordinator is answered REBALANCE_IN_PROGRESS (KAFKA-21468).",
 		"A static member keeps its place in a full group while it restarts. Kafka 4.3 answers GROUP_MAX_SIZE_REACHED.",
 		"A ConsumerGroupHeartbeat gets the assignment again if the member [may have missed it](../internals/timeouts-and-retries.md#repeated-requests-of-clients). In the previous epoch it need not report its partitions; Kafka answers FENCED_MEMBER_EPOCH then.",
+		"When a classic member leaves or expires, the group's record is written again, with a session of 1 ms for " +
+			"that member. Kafka stores nothing before the next assignment, so a coordinator that is elected in " +
+			"between waits for the member's session.",
+		"Classic members of a consumer group need no common assignor; the group becomes classic only if they have " +
+			"one. Kafka answers INCONSISTENT_GROUP_PROTOCOL.",
+		"A JoinGroup is not compared with the protocols that the same member had before. If it lacks the selected " +
+			"protocol of a group that was loaded or converted, it gets COORDINATOR_LOAD_IN_PROGRESS until the " +
+			"members have sent their lists again. Kafka answers INCONSISTENT_GROUP_PROTOCOL.",
 		"A rebalance waits at most 2 s for a client that has received MEMBER_ID_REQUIRED. Kafka waits for its session timeout.",
 		"The id that a static member gets during a classic rebalance is stored before the JoinGroup is answered. Kafka stores it with the assignment, and a coordinator that is elected in between fences the member.",
 		"The JoinGroup of a static member is answered COORDINATOR_LOAD_IN_PROGRESS once if its connection is older than that of the member which it would replace.",
