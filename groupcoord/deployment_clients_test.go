@@ -13,10 +13,11 @@ import (
 
 // release is the configuration of one version of an application.
 type release struct {
-	classic  bool
-	topics   []string
-	pattern  *string // instead of topics
-	assignor *string
+	classic   bool
+	topics    []string
+	pattern   *string // instead of topics
+	assignor  *string
+	assignors []string // of a classic member, the preferred one first
 }
 
 // subscribed returns the topics that the release reads.
@@ -50,23 +51,40 @@ type appInstance struct {
 	reads          partitionSet
 	next           func() // nil while a request waits
 	assignedFor    int32  // the number of partitions when the instance was the leader of its generation; otherwise 0
+	errorsInARow   int
+	pausedUntil    int64 // ms
+	// mayBeExpired is true after a pause, until the group has settled. The instance may read lost partitions.
+	mayBeExpired bool
 }
+
+// cooperative reports whether a classic member keeps its partitions while it rejoins.
+func (r release) cooperative() bool { return slices.Equal(r.assignors, []string{cooperative}) }
+
+const cooperative = "cooperative-sticky"
 
 // failed handles an error like Java and librdkafka. It ends the test if the application would see the error.
 func (a *appInstance) failed(code int16, retry func()) bool {
 	if code != 0 {
 		a.d.history = append(a.d.history, a.id+": "+name(code))
 	}
+	lostTwoEpochs := code == kerr.FencedMemberEpoch.Code && a.errorsInARow >= 2 // only the previous epoch is accepted
+	a.errorsInARow++
 	switch err := kerr.TypedErrorForCode(code); err {
 	case nil:
+		a.errorsInARow = 0
 		return false
-	case kerr.NotCoordinator, kerr.CoordinatorLoadInProgress:
+	case kerr.NotCoordinator, kerr.CoordinatorNotAvailable, kerr.CoordinatorLoadInProgress:
 		a.next = retry
 	case kerr.RebalanceInProgress, kerr.MemberIDRequired:
 		a.next = a.join
-	case kerr.UnknownMemberID, kerr.IllegalGeneration:
-		if losesPartitions := err == kerr.IllegalGeneration && len(a.reads) > 0; losesPartitions && a.d.neverFences || !a.classic {
+	case kerr.UnknownMemberID, kerr.IllegalGeneration, kerr.FencedMemberEpoch:
+		losesPartitions := err == kerr.IllegalGeneration && len(a.reads) > 0
+		if losesPartitions && a.d.neverFences || !a.classic && !a.mayBeExpired && !lostTwoEpochs {
 			a.d.t.Fatalf("%s was fenced", a.id)
+		}
+		if !a.classic {
+			a.epoch, a.reads, a.next = 0, nil, a.heartbeat
+			break
 		}
 		if err == kerr.UnknownMemberID {
 			a.id = ""
@@ -121,34 +139,45 @@ func (s partitionSet) add(topic string, partitions []int32) {
 }
 
 func (a *appInstance) join() {
-	if a.d.protocol != "cooperative-sticky" {
+	if !a.cooperative() {
 		a.reads = nil
 	}
 	m := kmsg.ConsumerMemberMetadata{Version: 3, Topics: a.subscribed(), Rack: a.rack}
 	for _, name := range deployedTopics {
 		m.OwnedPartitions = append(m.OwnedPartitions, kmsg.ConsumerMemberMetadataOwnedPartition{Topic: name, Partitions: a.reads.of(name)})
 	}
+	var protocols []kmsg.JoinGroupRequestProtocol
+	for _, name := range a.assignors {
+		protocols = append(protocols, kmsg.JoinGroupRequestProtocol{Name: name, Metadata: m.AppendTo(nil)})
+	}
 	a.d.join(&kmsg.JoinGroupRequest{
 		Version: 9, Group: "g", MemberID: a.id, InstanceID: a.instance, ProtocolType: "consumer",
 		SessionTimeoutMillis: deploymentTimeout, RebalanceTimeoutMillis: deploymentTimeout,
-		Protocols: []kmsg.JoinGroupRequestProtocol{{Name: a.d.protocol, Metadata: m.AppendTo(nil)}},
+		Protocols: protocols,
 	}, later(a, func(r *kmsg.JoinGroupResponse) {
 		if r.ErrorCode == 0 || r.ErrorCode == kerr.MemberIDRequired.Code {
 			a.id = r.MemberID
 		}
-		if !a.failed(r.ErrorCode, a.join) {
-			a.sync(r)
+		if a.failed(r.ErrorCode, a.join) {
+			return
 		}
+		if !slices.Contains(a.assignors, *r.Protocol) {
+			a.d.t.Fatalf("%s lacks the assignor %s", a.id, *r.Protocol)
+		}
+		a.sync(r)
 	}))
 }
 
 func (a *appInstance) sync(joined *kmsg.JoinGroupResponse) {
 	a.epoch = joined.Generation
 	a.assignedFor = 0
-	q := &kmsg.SyncGroupRequest{Version: 3, Group: "g", MemberID: a.id, InstanceID: a.instance, Generation: a.epoch}
+	q := &kmsg.SyncGroupRequest{
+		Version: 5, Group: "g", MemberID: a.id, InstanceID: a.instance, Generation: a.epoch,
+		ProtocolType: new("consumer"), Protocol: joined.Protocol,
+	}
 	if joined.LeaderID == a.id {
 		a.assignedFor = a.d.partitions()
-		q.GroupAssignment = a.assign(joined.Members)
+		q.GroupAssignment = a.assign(joined)
 	}
 	a.d.svc.SyncGroup(q, later(a, func(r *kmsg.SyncGroupResponse) {
 		if a.failed(r.ErrorCode, a.join) {
@@ -172,7 +201,8 @@ func (a *appInstance) sync(joined *kmsg.JoinGroupResponse) {
 }
 
 // assign deals each topic to its subscribers. It leaves out the partitions that another member still owns.
-func (a *appInstance) assign(members []kmsg.JoinGroupResponseMember) (out []kmsg.SyncGroupRequestGroupAssignment) {
+func (a *appInstance) assign(joined *kmsg.JoinGroupResponse) (out []kmsg.SyncGroupRequestGroupAssignment) {
+	members := joined.Members
 	subscribers := map[string][]string{}
 	owners := map[ids.TopicPartition]string{}
 	for _, m := range members {
@@ -191,7 +221,7 @@ func (a *appInstance) assign(members []kmsg.JoinGroupResponseMember) (out []kmsg
 	}
 	for _, m := range members {
 		var assigned kmsg.ConsumerMemberAssignment
-		if a.d.protocol == "cooperative-sticky" {
+		if *joined.Protocol == cooperative {
 			assigned.UserData = []byte("as librdkafka")
 		}
 		for _, name := range slices.Sorted(maps.Keys(subscribers)) {

@@ -20,19 +20,32 @@ var deployedTopics = []string{"t", "u"}
 // deploymentTimeout is the session and rebalance timeout of the clients, in ms.
 const deploymentTimeout = 30_000
 
+// pauseSeconds exceeds the sessions of both protocols and the time between two deletions of empty groups.
+const pauseSeconds = 60
+
+// assignorMixes contains the lists of assignors that the classic instances of one application may have.
+var assignorMixes = [][][]string{
+	{{cooperative}},
+	{{"range"}},
+	{{"range", cooperative}, {cooperative}}, // Java's default, and the step after it
+	{{"range", "roundrobin"}, {"roundrobin", "range"}, {"roundrobin"}},
+	{{cooperative, "range"}, {"range"}},
+}
+
 // deployment is an application whose instances start, stop and change their release, while the coordinator fails over.
 type deployment struct {
 	*testCoordinator
-	t           *testing.T
-	rnd         *rand.Rand
-	history     []string
-	protocol    string // of the classic members
-	static      bool
-	release     release // of new instances
-	instances   []*appInstance
-	started     int
-	neverFences bool // no failover forgets a generation of the classic group
-	epoch       ids.LeaderEpoch
+	t             *testing.T
+	rnd           *rand.Rand
+	history       []string
+	assignorLists [][]string // from which classic instances choose
+	static        bool
+	release       release // of new instances
+	instances     []*appInstance
+	started       int
+	failsOften    bool // the coordinator may stop or crash after any step
+	neverFences   bool // no failover forgets a generation of the classic group
+	epoch         ids.LeaderEpoch
 }
 
 // No instance ever gets a fatal error, and no partition ever has two readers. In a stable group every subscribed
@@ -44,11 +57,14 @@ func TestRandomDeployments(t *testing.T) {
 	}
 }
 
-// A second member joins a cooperative group. After each step of that rebalance, one more event interrupts it. Random
+// A second member joins a group. After each step of that rebalance, one more event interrupts it. Random
 // deployments seldom hit these moments.
 func TestInterruptedRebalances(t *testing.T) {
 	events := []func(*deployment){
 		(*deployment).failOver,
+		(*deployment).crash,
+		func(d *deployment) { d.pause(d.instances[0]) },
+		func(d *deployment) { d.pause(d.instances...) },
 		func(d *deployment) { d.restart(0, nil) },
 		func(d *deployment) { // an upgrade, whose member is faster than the others
 			d.release.classic = false
@@ -59,26 +75,92 @@ func TestInterruptedRebalances(t *testing.T) {
 	for steps := range 8 {
 		for i, event := range events {
 			for _, downgrade := range []bool{false, true} {
+				for _, mix := range assignorMixes {
+					synctest.Test(t, func(t *testing.T) {
+						d := newDeployment(t, 1)
+						d.history = []string{fmt.Sprintf("event %d after %d steps, downgrade=%v", i, steps, downgrade)}
+						d.interruptRebalance(mix, steps, downgrade, event)
+					})
+				}
+			}
+		}
+	}
+}
+
+func (d *deployment) interruptRebalance(mix [][]string, steps int, downgrade bool, event func(*deployment)) {
+	d.static = !downgrade
+	d.racks = nil
+	d.release.classic = true
+	d.assignorLists = mix[:1]
+	d.add()
+	d.run(10)
+	d.assignorLists = mix[len(mix)-1:]
+	d.release.classic = !downgrade
+	d.add()
+	d.run(steps)
+	if downgrade {
+		d.remove(1)
+	}
+	event(d)
+	d.settle()
+}
+
+// A member leaves, and the coordinator fails over at each step of the rebalance. The others take over its partitions
+// long before its session would end. The first leave of a large group delays the record of the second one.
+func TestLeaveSurvivesFailover(t *testing.T) {
+	for steps := range 4 {
+		for _, size := range []int{3, 30} {
+			for _, failOver := range []func(*deployment){(*deployment).failOver, (*deployment).crash} {
 				synctest.Test(t, func(t *testing.T) {
 					d := newDeployment(t, 1)
-					d.history = []string{fmt.Sprintf("event %d after %d steps, downgrade=%v", i, steps, downgrade)}
-					d.protocol = "cooperative-sticky"
-					d.static = !downgrade
-					d.racks = nil
 					d.release.classic = true
-					d.add()
-					d.run(10)
-					d.release.classic = !downgrade
-					d.add()
-					d.run(steps)
-					if downgrade {
-						d.remove(1)
+					for range size {
+						d.add()
 					}
-					event(d)
-					d.settle()
+					d.run(20)
+					d.remove(0)
+					d.remove(0)
+					d.wait(10)
+					d.run(steps)
+					failOver(d)
+					d.run(deploymentTimeout / 1000 / 2)
+					d.checkAssignment()
 				})
 			}
 		}
+	}
+}
+
+// After a rollback, instances without a common assignor stay in a consumer group.
+func TestRollbackWithoutCommonAssignor(t *testing.T) {
+	for _, static := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			d := newDeployment(t, 1)
+			d.static = static
+			d.add()
+			d.add()
+			d.settle()
+			d.release.classic = true
+			for i, assignor := range []string{"range", "roundrobin"} {
+				d.assignorLists = [][]string{{assignor}}
+				if static {
+					d.restart(i, nil)
+				} else {
+					d.add()
+				}
+				d.settle()
+			}
+			for len(d.instances) > 2 {
+				d.remove(0)
+			}
+			d.settle()
+			d.remove(0)
+			d.settle()
+			groups := ask(d.svc.ListGroups, &kmsg.ListGroupsRequest{Version: 5}).Groups
+			if kind := groups[0].GroupType; kind != "classic" {
+				t.Errorf("the last instance has a %s group", kind)
+			}
+		})
 	}
 }
 
@@ -86,7 +168,7 @@ func TestInterruptedRebalances(t *testing.T) {
 func TestDowngradeFencesNoMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newDeployment(t, 1)
-		d.protocol, d.neverFences = "cooperative-sticky", true
+		d.neverFences = true
 		for _, d.release.classic = range []bool{true, false, false} {
 			d.add()
 			d.settle()
@@ -125,8 +207,11 @@ func TestAnotherPatternForTheSameTopicsMovesNoPartition(t *testing.T) {
 }
 
 func newDeployment(t *testing.T, seed uint64) *deployment {
-	noRefresh := func(c *Config) { c.ConsumerRegexRefresh = 1 << 40 } // it would write records in a stable group
-	d := &deployment{testCoordinator: newTestCoordinator(noRefresh), t: t, rnd: rand.New(rand.NewPCG(seed, 0))}
+	configure := func(c *Config) {
+		c.ConsumerRegexRefresh = 1 << 40 // it would write records in a stable group
+		c.OffsetsRetentionCheck = 5000
+	}
+	d := &deployment{testCoordinator: newTestCoordinator(configure), t: t, rnd: rand.New(rand.NewPCG(seed, 0))}
 	t.Cleanup(func() {
 		d.close()
 		if t.Failed() {
@@ -136,13 +221,15 @@ func newDeployment(t *testing.T, seed uint64) *deployment {
 	d.racks = []string{"a", "b"}
 	d.topics["u"] = catalogEntry{d.topics["u"].id, 3}
 	d.release.topics = deployedTopics
+	d.assignorLists = assignorMixes[0]
 	d.failOver()
 	return d
 }
 
 func (d *deployment) deployAtRandom() {
-	d.protocol = oneOf(d, "protocol", "cooperative-sticky", "range")
+	d.assignorLists = oneOf(d, "mix", assignorMixes...)
 	d.static = oneOf(d, "static", false, true)
+	d.failsOften = oneOf(d, "fails often", false, true)
 	d.release.classic = oneOf(d, "classic", true, false)
 	d.add()
 	d.add()
@@ -180,7 +267,17 @@ func (d *deployment) pick() int { return d.rnd.IntN(len(d.instances)) }
 func (d *deployment) partitions() int32 { return d.topics["t"].n + d.topics["u"].n }
 
 func (d *deployment) change() {
-	switch oneOf(d, "change", "protocol", "protocol", "add", "failover", "topics", "subscribe", "assignor", "rack", "remove", "partition") {
+	switch oneOf(d, "change", "protocol", "protocol", "add", "failover", "topics", "subscribe", "assignor", "rack",
+		"remove", "partition", "pause", "pause all", "crash", "kill") {
+	case "pause":
+		d.pause(d.instances[d.pick()])
+	case "pause all":
+		d.pause(d.instances...)
+	case "crash":
+		d.crash()
+	case "kill":
+		i := d.pick()
+		d.instances[i] = d.start(d.instances[i].instance, d.instances[i].rack)
 	case "protocol":
 		d.release.classic = !d.release.classic
 		d.roll()
@@ -235,6 +332,7 @@ func (d *deployment) add() {
 func (d *deployment) start(instance, rack *string) *appInstance {
 	d.started++
 	a := &appInstance{release: d.release, d: d, instance: instance, rack: rack}
+	a.assignors = oneOf(d, "assignors", d.assignorLists...)
 	a.next = a.join
 	if !a.classic {
 		a.id = fmt.Sprint("m", d.started)
@@ -275,23 +373,59 @@ func (d *deployment) failOver() {
 	d.lead(d.epoch)
 }
 
+// crash lets each instance take a step whose records are not committed, and then fails over. The next coordinator
+// may or may not have these records.
+func (d *deployment) crash() {
+	d.log.Hold = true
+	for _, a := range d.instances {
+		d.step(a)
+	}
+	d.resign()
+	d.log.Hold = false
+	isLost := oneOf(d, "lost", true, false)
+	for p := range int32(2) {
+		if _, committed, _ := d.log.Bounds(p); isLost {
+			d.log.Truncate(p, committed)
+		}
+		d.log.Commit(p)
+	}
+	d.failOver()
+}
+
+// pause suspends instances for longer than a session. An empty group is deleted meanwhile, because it has no offsets.
+func (d *deployment) pause(instances ...*appInstance) {
+	for _, a := range instances {
+		a.pausedUntil = d.clock.Now() + pauseSeconds*1000
+		a.mayBeExpired = true
+	}
+	d.run(oneOf(d, "seconds", 0, pauseSeconds-1, pauseSeconds+1))
+}
+
 // proceed lets a rebalance advance by a random number of steps.
 func (d *deployment) proceed() {
 	for range oneOf(d, "steps", 0, 8, 4, 16, 32) {
 		d.step(d.instances[d.pick()])
 		d.wait(10)
+		if !d.failsOften || d.rnd.IntN(8) > 0 {
+			continue
+		}
+		if oneOf(d, "crash", true, false) {
+			d.crash()
+		} else {
+			d.failOver()
+		}
 	}
 }
 
 func (d *deployment) step(a *appInstance) {
-	if a.next == nil {
+	if a.next == nil || d.clock.Now() < a.pausedUntil {
 		return
 	}
 	a.next()
 	synctest.Wait()
 	for tp := range a.reads {
 		for _, other := range d.instances {
-			if other != a && other.reads[tp] {
+			if other != a && other.reads[tp] && !a.mayBeExpired && !other.mayBeExpired {
 				d.t.Fatalf("%s and %s read %v", a.id, other.id, tp)
 			}
 		}
@@ -310,7 +444,18 @@ func (d *deployment) run(seconds int) {
 
 // settle waits until the sessions of stopped instances have ended and the group is stable, and checks the assignment.
 func (d *deployment) settle() {
+	for slices.ContainsFunc(d.instances, func(a *appInstance) bool { return d.clock.Now() < a.pausedUntil }) {
+		d.run(1)
+	}
 	d.run(100)
+	for _, a := range d.instances {
+		a.mayBeExpired = false
+	}
+	d.run(1)
+	d.checkAssignment()
+}
+
+func (d *deployment) checkAssignment() {
 	wanted, read := partitionSet{}, partitionSet{}
 	for _, a := range d.instances {
 		for _, name := range a.subscribed() {
