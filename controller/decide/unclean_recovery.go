@@ -123,7 +123,12 @@ func (c *change) awaits(id ids.NodeID) bool {
 // Only an operator may then risk the records of a log that is not reported.
 func (c *change) wouldGuess(candidates []ids.NodeID) bool {
 	wasInSync := func(id ids.NodeID) bool { return c.inSyncUntil(id).after(unknownPeriod) }
-	return slices.ContainsFunc(candidates, c.neverReports) && !slices.ContainsFunc(candidates, wasInSync)
+	isEmpty := func(id ids.NodeID) bool {
+		end, reported := c.logEnd(id)
+		return reported && end.Offset == 0 || !reported && c.inSyncUntil(id) == lostPeriod
+	}
+	rivals := slices.DeleteFunc(slices.Clone(candidates), isEmpty)
+	return len(rivals) > 1 && slices.ContainsFunc(rivals, c.neverReports) && !slices.ContainsFunc(candidates, wasInSync)
 }
 
 // neverReports reports whether a broker sends no log ends, as those of Apache Kafka. The controller does not ask such a

@@ -210,7 +210,7 @@ func TestRecoveryBesideApacheKafka(t *testing.T) {
 }
 
 // The last leader has a new disk, and nothing is known of the other log. Apache Kafka would elect the empty one.
-func TestOnlyAnOperatorElectsAnUnknownLog(t *testing.T) {
+func TestAnUnknownLogWinsOverAnEmptyOne(t *testing.T) {
 	newDir := ids.DirectoryID{2, 222}
 	eachCluster(t, 2, []int32{2, 3}, func(c crashedCluster) {
 		c.fence(3)
@@ -220,10 +220,33 @@ func TestOnlyAnOperatorElectsAnUnknownLog(t *testing.T) {
 		c.register(2, func(r *kmsg.BrokerRegistrationRequest) { r.LogDirs[0] = newDir })
 		c.heartbeat(c.t, 2, c.Image.Cluster.Broker(2).Epoch, nil)
 		c.reportDirectory(c.t, 2, newDir)
+		c.leaderAfter(0, 3)
+	})
+	eachCluster(t, 2, []int32{3}, func(c crashedCluster) {
+		c.fence(3)
+		c.Sessions = NewSessions(c.Image, 9000, c.Now)
+		c.fence(2)
+		c.restart(2)
+		c.report(2, 0, 0, true)
+		c.leaderAfter(day, ids.NoNode)
+		c.restart(3)
+		c.leaderAfter(0, 3)
+	})
+}
+
+// The last leader has lost a part of its records, and nothing is known of the other log.
+func TestOnlyAnOperatorChoosesBetweenAnUnknownAndADamagedLog(t *testing.T) {
+	eachCluster(t, 2, []int32{3}, func(c crashedCluster) {
+		c.fence(3)
+		c.Sessions = NewSessions(c.Image, 9000, c.Now)
+		c.fence(2)
+		c.restart(2)
+		c.report(2, 0, 8, true)
+		c.restart(3)
 		c.leaderAfter(day, ids.NoNode)
 		d, _ := ElectLeaders(c.Env, &kmsg.ElectLeadersRequest{ElectionType: 1})
 		c.apply(c.t, d)
-		c.leaderAfter(0, 3)
+		c.leaderAfter(0, 2)
 	})
 }
 
