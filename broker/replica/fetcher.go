@@ -76,6 +76,7 @@ type fetchedPartition struct {
 
 	probe probeState
 	truncations
+	syncing atomic.Bool // a sync of the latest truncation is queued or running
 
 	// See fetcher_catch_up.go.
 	lagUnknown bool  // the replica is outside the ISR, and has had no response yet
@@ -92,7 +93,6 @@ type truncations struct {
 	removedEpoch ids.LeaderEpoch // the last epoch of which a truncation has removed all records; 0 if none
 	truncatedTo  ids.Offset      // the log end after the latest truncation; NoOffset if there was none
 	stalls       int             // truncations in a row that have not ended before the previous one
-	syncing      atomic.Bool     // a sync of the latest truncation is queued or running
 }
 
 func newFetchedPartition(p *Partition, epoch ids.LeaderEpoch) *fetchedPartition {
