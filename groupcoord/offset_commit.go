@@ -138,6 +138,11 @@ func (s *Service) splitBadCommit(req *kmsg.OffsetCommitRequest) (*kmsg.OffsetCom
 	var bad []kmsg.OffsetCommitResponseTopic
 	for _, t := range req.Topics {
 		if err := s.identify(&t, req.Version); err != nil {
+			if req.MemberID != "" {
+				// Java commits before it gives up a deleted topic. After UNKNOWN_TOPIC_ID it would retry for
+				// max.poll.interval.ms, and its group could not rebalance.
+				err = kerr.UnknownTopicOrPartition
+			}
 			bad = append(bad, refuseCommit(&t, t.Partitions, err.Code))
 			continue
 		}

@@ -147,3 +147,19 @@ func TestCommitsDependOnEarlierOperations(t *testing.T) {
 		}
 	})
 }
+
+// Java's consumers stop committing for a deleted topic only after UNKNOWN_TOPIC_OR_PARTITION.
+func TestCommitForAnUnknownTopicID(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newTestCoordinator(nil)
+		defer h.svc.Close()
+		h.lead(1)
+		for member, want := range map[string]*kerr.Error{"": kerr.UnknownTopicID, "m": kerr.UnknownTopicOrPartition} {
+			req := commitOf("g", "", 10, 1)
+			req.MemberID, req.Topics[0].TopicID = member, [16]byte{0xde, 0xad}
+			if got := ask(h.svc.OffsetCommit, req).Topics[0].Partitions[0].ErrorCode; got != want.Code {
+				t.Errorf("member %q gets %v, want %v", member, kerr.ErrorForCode(got), want)
+			}
+		}
+	})
+}
