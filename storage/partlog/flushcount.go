@@ -33,13 +33,14 @@ func (l *Log) FlushIfDue() error {
 	}
 	err := l.Flush()
 	if errors.Is(err, ErrDiskFull) || errors.Is(err, ErrFileUnavailable) {
-		err = l.syncBatches()
+		err = l.syncBatches(true)
 	}
 	return err
 }
 
-// syncBatches makes the batches durable and leaves the recovery point unchanged.
-func (l *Log) syncBatches() error {
+// syncBatches syncs the log files, and leaves the recovery point unchanged. That makes a truncation durable. Batches
+// also need their files' names, which costs up to three more syncs.
+func (l *Log) syncBatches(withNames bool) error {
 	l.flushMu.Lock()
 	defer l.flushMu.Unlock()
 	job, err := l.unsynced()
@@ -49,7 +50,7 @@ func (l *Log) syncBatches() error {
 		}
 		f.Release()
 	}
-	if err == nil {
+	if err == nil && withNames {
 		err = l.dir.syncNames(job.dir)
 	}
 	if err == nil {
@@ -65,7 +66,9 @@ func (l *Log) syncBatches() error {
 	case err != nil:
 		return l.fail("flush", err)
 	case l.truncations == job.generation:
-		l.synced = job.end
+		if withNames {
+			l.synced = job.end
+		}
 		l.endTruncation()
 	}
 	return nil

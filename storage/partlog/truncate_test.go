@@ -135,6 +135,9 @@ func TestTruncationIsDurableBeforeTheLogGoesOn(t *testing.T) {
 			if !l.TruncationUnsynced() {
 				t.Fatal("the truncation counts as durable without a sync")
 			}
+			if name == "sync" { // producers wait for it, so it costs one fsync
+				fsys.Set(vfs.Fault{Op: vfs.OpSyncDir, Err: syscall.EIO})
+			}
 			must(goOn(l))
 			if _, err := mem.Stat(l.Dir() + "/" + truncationMark); err == nil || l.TruncationUnsynced() {
 				t.Error("the next append would sync the truncation again")

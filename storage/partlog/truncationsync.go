@@ -40,7 +40,7 @@ func (l *Log) SyncTruncation() error {
 	if !l.TruncationUnsynced() {
 		return nil
 	}
-	return l.syncBatches()
+	return l.syncBatches(false)
 }
 
 // syncTruncationToWrite makes the latest truncation of the active segment durable. Callers hold wmu and mu. It
