@@ -163,8 +163,9 @@ func (c *core) electLeaderless(e *decide.Env) (d decide.Decision, more bool) {
 	}
 	w := d.Waiting
 	if slices.ContainsFunc(w.Brokers, func(id ids.NodeID) bool { return !slices.Contains(c.waiting.Brokers, id) }) {
-		c.log.Warn("Partitions have no leader until the logs of their replicas are compared: these brokers are down, "+
-			"still open their logs, or run Apache Kafka. Start them with gregor, or accept a loss of records with an unclean election",
+		c.log.Warn("Partitions have no leader until the logs of their replicas are compared: these brokers are down, or "+
+			"still open their logs. Start them, or accept a loss of records with an unclean election. If one already runs "+
+			"Apache Kafka, which cannot report its logs, restart it with gregor",
 			zap.Any("brokers", w.Brokers), zap.Int("count", w.Partitions), zap.Stringer("first", w.First))
 	}
 	c.waiting = w
