@@ -340,3 +340,34 @@ func TestPacedHeartbeatsAreAnsweredWithinTheirInterval(t *testing.T) {
 		}
 	})
 }
+
+// Java repeats a refused join without a pause, so the answer must be the pause.
+func TestARetriableRefusalIsHeld(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newTestCoordinator(nil)
+		defer h.svc.Close()
+		h.lead(1)
+		codes := map[string]int16{}
+		join := func(member string) {
+			r := kmsg.NewPtrConsumerGroupHeartbeatRequest()
+			r.Version, r.Group, r.MemberID, r.InstanceID, r.RebalanceTimeoutMillis = 1, "g", member, kmsg.StringPtr("i"), 30_000
+			r.SubscribedTopicNames, r.Topics = []string{"t"}, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
+			h.svc.ConsumerGroupHeartbeat(Caller{Hold: (&line{}).hold, Paced: true}, r, func(r *kmsg.ConsumerGroupHeartbeatResponse) {
+				codes[member] = r.ErrorCode
+			})
+			synctest.Wait()
+		}
+		join("crashed")
+		join("restarted")
+		h.clock.Advance(retryDelayMs - 1)
+		synctest.Wait()
+		if len(codes) != 1 || codes["crashed"] != 0 {
+			t.Fatalf("answers before the delay is over: %v", codes)
+		}
+		h.clock.Advance(1)
+		synctest.Wait()
+		if codes["restarted"] != kerr.CoordinatorLoadInProgress.Code {
+			t.Fatalf("answers after the delay: %v", codes)
+		}
+	})
+}

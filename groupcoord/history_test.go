@@ -7,8 +7,10 @@ import (
 	"maps"
 	goruntime "runtime"
 	"slices"
+	"syscall"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/tests/rig/racetest"
@@ -137,4 +139,10 @@ func TestCostsDoNotGrowWithHistory(t *testing.T) {
 func TestScaleCostsDoNotGrowWithHistory(t *testing.T) {
 	slow.Scale(t)
 	synctest.Test(t, func(t *testing.T) { costsAfterHistory(t, 20_000) })
+}
+
+func cpuSeconds() float64 {
+	var u syscall.Rusage
+	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &u)
+	return time.Duration(u.Utime.Nano() + u.Stime.Nano()).Seconds()
 }

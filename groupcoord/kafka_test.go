@@ -60,12 +60,13 @@ func TestAnswersEqualKafkas(t *testing.T) {
 	})
 }
 
-// withRejoins changes two of Kafka's fatal errors: for a commit to a deleted group, and for a SyncGroup with another
-// protocol name.
+// withRejoins changes Kafka's errors that end or stall a member: for a commit to a deleted group or topic, and for a
+// SyncGroup with another protocol name.
 func withRejoins(lines []string) []string {
 	for i := 1; i < len(lines); i++ {
 		if strings.HasPrefix(lines[i], "  commit ") {
 			lines[i] = strings.Replace(lines[i], "GROUP_ID_NOT_FOUND", "UNKNOWN_MEMBER_ID", 1)
+			lines[i] = strings.Replace(lines[i], "UNKNOWN_TOPIC_ID", "UNKNOWN_TOPIC_OR_PARTITION", 1)
 		}
 		if strings.HasPrefix(lines[i-1], "  sync v4 -> ILLEGAL_GENERATION") {
 			lines[i] = strings.Replace(lines[i], "INCONSISTENT_GROUP_PROTOCOL", "REBALANCE_IN_PROGRESS", 1)

@@ -51,6 +51,9 @@ func (s *Service) holds(c Caller) bool { return c.Hold != nil && s.cfg.MaxHeartb
 func (b *memberHeartbeat) handle(sh *shard, now int64) runtime.Outcome {
 	if b.epoch == modern.EpochJoin {
 		if err := sh.admitMember(b.admit, b.group, 0); err != nil {
+			if b.delayRefusal(sh, tableIsFull(err), now) {
+				return runtime.Outcome{}
+			}
 			return runtime.Outcome{Done: func(int64, error) { b.of.refuse(tableIsFull(err)) }}
 		}
 	}
@@ -58,7 +61,8 @@ func (b *memberHeartbeat) handle(sh *shard, now int64) runtime.Outcome {
 	answerEarlier := sh.heldHeartbeats.supersede(b.group, b.member)
 	r, _, bad := b.of.decide(sh, false, now)
 	var o runtime.Outcome
-	if bad != nil || !r.Idle || !b.tryHold(sh, r, now) {
+	held := bad != nil && b.delayRefusal(sh, bad, now) || bad == nil && r.Idle && b.tryHold(sh, r, now)
+	if !held {
 		o = b.conclude(sh, r, bad)
 	}
 	if answerEarlier == nil {
@@ -77,6 +81,21 @@ func (b *memberHeartbeat) handle(sh *shard, now int64) runtime.Outcome {
 // tableIsFull turns the error of a fair.Admission into one that clients retry.
 func tableIsFull(err error) *modern.Refusal {
 	return modern.Refuse(kerr.CoordinatorLoadInProgress, "%v", err)
+}
+
+// retryDelayMs is the time for which a retriable refusal is held. Java repeats its first heartbeat without a pause.
+const retryDelayMs = 500
+
+// delayRefusal holds a refusal after which the client retries, and reports whether it is held.
+func (b *memberHeartbeat) delayRefusal(sh *shard, bad *modern.Refusal, now int64) bool {
+	if b.hold == nil || bad.Code != kerr.CoordinatorLoadInProgress.Code {
+		return false
+	}
+	refuse := runtime.Outcome{Done: func(int64, error) { b.of.refuse(bad) }}
+	return sh.holdHeartbeat(&heldHeartbeat{
+		group: b.group, member: b.member, fail: b.fail,
+		decide: func(int64) (runtime.Outcome, bool) { return refuse, false },
+	}, retryDelayMs, b.hold, b.s, now)
 }
 
 // tryHold holds the heartbeat if its client allows this. It reports whether the heartbeat is held.
