@@ -230,10 +230,16 @@ func ofNewNodes() []measurement {
 		// Each partition and each connection is an open file. With other topics, Kafka would exceed the limit.
 		{name: "members-10k", subject: groups, run: onNewNode(members("members", 10_000, 5_000, "5s")), kafka: oneRound, rows: []row{
 			shows("join_all_s", "10,000 members, 5,000 partitions: all have joined", "s"),
-			shows("one_more_s", "… one more", "s"),
 			shows("steady_cpu_pct", "… CPU while nothing changes, of one core", "%"),
 			shows("rss_mib", "… memory", "MiB", atMost(300)),
 		}},
+		{name: "rebalance-topics", subject: groups, run: largeGroup{1000, 5000, 1, 1}.onNode, kafka: oneRound,
+			rows: rebalanceRows("1,000 members, 5,000 topics", shows("one_more_cpu_s", "… CPU in the 6 s after that join", "s", atMost(0.3)))},
+		// Apache Kafka opens a file for each partition, which exceeds the limit of open files.
+		{name: "rebalance-racks", subject: groups, run: largeGroup{10_000, 1000, 50, 1}.inThreeRacks, kafka: noRound,
+			rows: rebalanceRows("10,000 members, 1,000 topics, 50,000 partitions, three racks")},
+		{name: "rebalance-100k", subject: groups, run: largeGroup{100_000, 22, 5000, 10}.onNode, kafka: noRound,
+			rows: rebalanceRows("100,000 members on 10,000 connections, 110,000 partitions", shows("rss_mib", "… memory", "MiB", atMost(2048)))},
 		{name: "spread", subject: groups, run: spreadOfWork, rows: []row{
 			shows("backlog_s", "six workers on three topics: a backlog in one topic is finished", "s", atMost(1.2).times(floor)).withFloor("even_s"),
 			shows("remote_pct", "… bytes read across zones", "%", atMost(5)),
@@ -273,12 +279,6 @@ func ofTieredStorage() []measurement {
 func ofLongRuns() []measurement {
 	all := []measurement{
 		{name: "offsets", run: loadOffsets, kafka: oneRound, rows: []row{shows("load_s", "a million committed offsets are loaded", "s")}},
-		{name: "members-100k", run: hundredThousand, kafka: noRound, rows: []row{
-			shows("%-core-steady", "100,000 members and partitions without sockets, clients included: CPU, of one core", "%"),
-			shows("heartbeats/s", "… heartbeats", "1/s"),
-			shows("s-one-more", "… one more", "s"),
-			shows("MiB-held", "… memory", "MiB", atMost(2048)),
-		}},
 		// Apache Kafka opens a file for each partition, which exceeds the limit of open files.
 		{name: "partitions-100k", run: hundredThousandPartitions, kafka: noRound, rows: []row{
 			shows("ready_s", "100,000 partitions, records in 3,000, after kill -9: ready", "s"),

@@ -1,10 +1,8 @@
 package main
 
 import (
-	"context"
 	"fmt"
-	"os/exec"
-	"strconv"
+	"slices"
 	"strings"
 	"time"
 
@@ -60,39 +58,51 @@ func loadOffsets(b *bench, sw node.Software) (figures, error) {
 	return b.kb(s, "loaded", "-t", name, "-group", name, "-partitions", "1000", "-n", "1000000")
 }
 
-// hundredThousand measures a group of 100,000 members without sockets, because a machine has too few
-// ports and files for their connections. It runs a Go benchmark, which measures the clients and the
-// coordinator together.
-func hundredThousand(b *bench, _ node.Software) (figures, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), stepLimit)
-	defer cancel()
-	cmd := exec.CommandContext(ctx, "go", "test", "./groupcoord", "-run", "^$", "-bench", "^BenchmarkCrowd$", "-benchtime", "1x")
-	cmd.Dir = b.root
-	text, err := cmd.CombinedOutput()
-	if err != nil {
-		return nil, fmt.Errorf("%w: %s", err, text)
-	}
-	f := benchmarkFigures(string(text))
-	if len(f) == 0 {
-		return nil, fmt.Errorf("no figures in %q", text)
-	}
-	return f, nil
+// largeGroup is a group that subscribes to a pattern. Another group has the same coordinator.
+type largeGroup struct {
+	members, topics, partitions int // the partitions of one topic
+	perConnection               int
 }
 
-// benchmarkFigures parses the line that "go test -bench" prints for a benchmark: name,
-// number of runs, and values with units.
-func benchmarkFigures(text string) figures {
-	f := figures{}
-	for line := range strings.Lines(text) {
-		fields := strings.Fields(line)
-		if len(fields) < 4 || !strings.HasPrefix(fields[0], "Benchmark") {
-			continue
-		}
-		for i := 2; i+1 < len(fields); i += 2 {
-			if v, err := strconv.ParseFloat(fields[i], 64); err == nil {
-				f[fields[i+1]] = v
-			}
-		}
+var oneCoordinator = map[string]string{"offsets.topic.num.partitions": "1"}
+
+func (g largeGroup) onNode(b *bench, sw node.Software) (figures, error) {
+	s, err := node.Run(sw, oneCoordinator)
+	if err != nil {
+		return nil, err
 	}
-	return f
+	defer s.Close()
+	return g.measure(func(mode string, args ...string) (figures, error) { return b.kb(s, mode, args...) })
+}
+
+// inThreeRacks gives each partition one replica, so that each is local in one rack.
+func (g largeGroup) inThreeRacks(b *bench, sw node.Software) (figures, error) {
+	c := &cluster{bench: b, zoned: true, settings: oneCoordinator}
+	defer c.close()
+	if err := c.start(sw); err != nil {
+		return nil, err
+	}
+	if _, err := c.topic(); err != nil { // waits for all brokers
+		return nil, err
+	}
+	return g.measure(c.kb, "-racks", strings.Join([]string{zoneOf(0), zoneOf(1), zoneOf(2)}, ","))
+}
+
+func (g largeGroup) measure(kb func(string, ...string) (figures, error), more ...string) (figures, error) {
+	common := []string{"-t", "large", "-partitions", fmt.Sprint(g.partitions), "-rf", "1"}
+	if _, err := kb("topics", append(common, "-n", fmt.Sprint(g.topics))...); err != nil {
+		return nil, err
+	}
+	return kb("rebalance", slices.Concat(common, more, []string{
+		"-n", fmt.Sprint(g.members), "-topics", fmt.Sprint(g.topics), "-per-connection", fmt.Sprint(g.perConnection), "-d", "10s",
+	})...)
+}
+
+// rebalanceRows returns the rows of a largeGroup.
+func rebalanceRows(group string, more ...row) []row {
+	return append([]row{
+		shows("one_more_s", group+": one more joins, and the moved partitions are owned again", "s", atMost(1)),
+		shows("one_more_p99_ms", "… commits of another group meanwhile, p99", "ms", atMost(20)),
+		shows("deployment_p99_ms", "… during a rolling deployment of five minutes", "ms", atMost(20)),
+	}, more...)
 }

@@ -199,13 +199,6 @@ func TestEveryMeasurementIsPublished(t *testing.T) {
 	}
 }
 
-func TestFiguresOfAGoBenchmark(t *testing.T) {
-	f := benchmarkFigures("goos: linux\ncpu: x\nBenchmarkCrowd-2   \t       1\t60500000000 ns/op\t        17.90 %-core-steady\t 19990 heartbeats/s\nPASS\nok  \tx\t61.1s\n")
-	if len(f) != 3 || f["%-core-steady"] != 17.9 || f["heartbeats/s"] != 19990 {
-		t.Errorf("%v", f)
-	}
-}
-
 func TestPagesShowThePublishedFigures(t *testing.T) {
 	read := func(file string) string {
 		text, err := os.ReadFile(filepath.Join("..", "..", file))

@@ -30,6 +30,7 @@
 //	careless  -clients instances of an application repeat a -mistake, until interrupted
 //	idle      opens -n connections that are idle for the time -d
 //	members   -n members join a KIP-848 group; nothing changes for the time -d; then another member joins
+//	rebalance -n members read -topics topics; one more joins; members are replaced for the time -d [commits of another group]
 //	classic   -n members join a classic group [time from the last join until all members have their partitions]
 //	commits   -clients groups commit offsets for the time -d, each with -inflight requests at the same time
 //	fill-offsets  commits -n offsets
@@ -62,22 +63,23 @@ import (
 
 // options holds the flags. Each mode uses only some of them.
 type options struct {
-	addr, topic, acks, codec     string
-	pid                          processes
-	size, batch, clients         int
-	minBytes, partitionBytes     int
-	partitions, rf, rate, n      int
-	bytes                        int64
-	linger, duration             time.Duration
-	group, samples, mistake      string
-	dir, cold, copy, address     string
-	ready, http, profile, config string
-	perRequest, leader           int
-	leastBatch                   int
-	ca, login                    string
-	warm                         time.Duration
-	inflight, addresses, mbps    int
-	idempotent, transactions     bool
+	addr, topic, acks, codec          string
+	pid                               processes
+	size, batch, clients              int
+	minBytes, partitionBytes          int
+	partitions, rf, rate, n           int
+	bytes                             int64
+	linger, duration                  time.Duration
+	group, samples, mistake           string
+	dir, cold, copy, address          string
+	ready, http, profile, config      string
+	perRequest, leader                int
+	leastBatch, topics, perConnection int
+	racks                             string
+	ca, login                         string
+	warm                              time.Duration
+	inflight, addresses, mbps         int
+	idempotent, transactions          bool
 }
 
 func parse(args []string) options {
@@ -112,6 +114,9 @@ func parse(args []string) options {
 	fs.StringVar(&o.group, "group", "kbench", "group, or the beginning of groups' names")
 	fs.IntVar(&o.inflight, "inflight", 1, "requests at a time on a connection (commits)")
 	fs.IntVar(&o.addresses, "addresses", 1, "spread connections over 127.0.0.1, 127.0.1.1, … (members)")
+	fs.IntVar(&o.topics, "topics", 0, "topics that the mode topics has created (rebalance)")
+	fs.IntVar(&o.perConnection, "per-connection", 1, "members that share a connection (members, rebalance)")
+	fs.StringVar(&o.racks, "racks", "", "comma-separated racks of the members (rebalance)")
 	fs.StringVar(&o.config, "config", "", "KEY=VALUE of the topic (create)")
 	fs.IntVar(&o.perRequest, "per-request", 1, "batches in a request (flood)")
 	fs.DurationVar(&o.warm, "warm", time.Second, "time before the measured part (flood, fan-out)")
@@ -129,7 +134,7 @@ func parse(args []string) options {
 func main() {
 	modes := map[string]func(context.Context, options) error{
 		"create": create, "topics": topics, "produce": produce, "consume": consume, "e2e": endToEnd, "pace": paceLean, "load": loadLean, "drain": drainLean, "discard": discard, "awake": awake, "floor-ack": floorAck, "gap": gap, "idle": idle,
-		"members": members, "classic": classic, "commits": commits, "fill-offsets": fillOffsets, "loaded": awaitLoaded, "changes": changes, "txn": transactions, "share": share, "share-ack": shareAcknowledgements, "share-txn": shareTransactions, "s3": serveS3, "upload": upload, "download": download, "floor": floor, floorServerMode: floorServer,
+		"members": members, "rebalance": rebalance, "classic": classic, "commits": commits, "fill-offsets": fillOffsets, "loaded": awaitLoaded, "changes": changes, "txn": transactions, "share": share, "share-ack": shareAcknowledgements, "share-txn": shareTransactions, "s3": serveS3, "upload": upload, "download": download, "floor": floor, floorServerMode: floorServer,
 		"batches": batches, "flood": flood, "flood-floor": floodFloor, floorLogMode: floorLog, "fetch": fetchAll, "fan-out": fanOut, "touch": touch, "steady": steady,
 		"steady-floor": steadyFloor, "fan-out-floor": fanOutFloor, floorFanMode: floorFan, "careless": beCareless,
 		"files-floor": filesFloor, floorFilesMode: floorFiles,

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -10,27 +11,37 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// crowd holds the members of one group. Each member has its own connection and sends heartbeats at the
-// interval that the coordinator sets.
+// crowd holds the members of one group. They send heartbeats at the interval that the coordinator sets.
 type crowd struct {
-	o            options
-	addr         string
-	begin        time.Time
-	stop         chan struct{}
-	dials        chan struct{} // limits the members that connect at the same time
-	wg           sync.WaitGroup
-	owners       []atomic.Int32 // for each partition, the number of members that own it
-	owned        atomic.Int64   // sum of owners
-	doubleOwners atomic.Int64   // how often a partition had two owners at the same time
-	beats        atomic.Int64
-	errs         atomic.Int64
-	why          atomic.Value
-	change       atomic.Int64 // time from the start of the measurement to the last change of any member
-	joined       atomic.Int64
+	o          options
+	addr       string
+	begin      time.Time
+	partitions int
+	members    []*member
+	dials      chan struct{} // limits the members that connect at the same time
+	beats      atomic.Int64
+	errs       atomic.Int64
+	why        atomic.Value
+	change     atomic.Int64 // time from the start of the measurement to the last join or change of partitions
+	joined     atomic.Int64
+
+	mu           sync.Mutex
+	owned        map[partition]bool
+	doubleOwners int // how often a partition had two owners at the same time
 }
 
-func newCrowd(o options, addr string) *crowd {
-	return &crowd{o: o, addr: addr, begin: time.Now(), stop: make(chan struct{}), dials: make(chan struct{}, 64), owners: make([]atomic.Int32, o.partitions)}
+type partition struct {
+	topic [16]byte
+	index int32
+}
+
+func newCrowd(ctx context.Context, o options) (*crowd, error) {
+	if err := raiseFileLimit(uint64(o.n/o.perConnection) + 200); err != nil {
+		return nil, err
+	}
+	addr, err := o.coordinator(ctx, o.group)
+	return &crowd{o: o, addr: addr, begin: time.Now(), partitions: max(o.topics, 1) * o.partitions,
+		dials: make(chan struct{}, 64), owned: map[partition]bool{}}, err
 }
 
 func (c *crowd) changed() { c.change.Store(int64(time.Since(c.begin))) }
@@ -40,34 +51,67 @@ func (c *crowd) fail(why any) {
 	c.why.Store(fmt.Sprint(why))
 }
 
+// line is a connection on which several requests may be in flight.
+type line struct {
+	dial func() error // connects at its first call
+	mu   sync.Mutex   // guards out and last
+	out  *wire
+	in   *wire
+	last chan struct{} // closed when the response to the latest request was read
+}
+
+func (c *crowd) newLine(addr string) *line {
+	l := &line{last: make(chan struct{})}
+	close(l.last)
+	l.dial = sync.OnceValue(func() (err error) {
+		c.dials <- struct{}{}
+		defer func() { <-c.dials }()
+		if l.out, err = dialWire(addr, ""); err == nil {
+			l.in = &wire{conn: l.out.conn}
+		}
+		return err
+	})
+	return l
+}
+
+func (l *line) do(req kmsg.Request) (kmsg.Response, error) {
+	if err := l.dial(); err != nil {
+		return nil, err
+	}
+	read := make(chan struct{})
+	defer close(read)
+	l.mu.Lock()
+	earlier := l.last
+	l.last = read
+	err := l.out.write(req)
+	l.mu.Unlock()
+	if <-earlier; err != nil {
+		return nil, err
+	}
+	return l.in.read(req)
+}
+
 // member is one KIP-848 member.
 type member struct {
 	c            *crowd
-	w            *wire
+	line         *line
 	id           string
+	rack         *string
+	stop, left   chan struct{}
 	epoch        int32
 	full         bool // the next heartbeat has all fields
 	owned        []kmsg.ConsumerGroupHeartbeatResponseAssignmentTopic
 	ownedChanged bool // its partitions have changed since its last heartbeat
 }
 
-// run joins the group and sends heartbeats until the measurement ends.
-func (m *member) run(addr string) {
-	c := m.c
-	defer c.wg.Done()
-	c.dials <- struct{}{}
-	w, err := dialWire(addr, "")
-	<-c.dials
-	if err != nil {
-		c.fail(err)
-		return
-	}
-	defer w.conn.Close()
-	m.w, m.full = w, true
+// run joins the group and sends heartbeats until the member is stopped.
+func (m *member) run() {
+	defer close(m.left)
 	for {
 		wait := m.beat()
 		select {
-		case <-c.stop:
+		case <-m.stop:
+			m.take(nil)
 			m.epoch, m.ownedChanged, m.full = -1, false, false
 			m.beat()
 			return
@@ -76,9 +120,16 @@ func (m *member) run(addr string) {
 	}
 }
 
+// leave returns when the member has left. A real client sends its leave at once. Here another request ends a held heartbeat.
+func (m *member) leave() {
+	close(m.stop)
+	_, _ = m.line.do(kmsg.NewPtrApiVersionsRequest()) // the heartbeat reports an error of the connection
+	<-m.left
+}
+
 // beat sends one heartbeat and returns the delay before the next.
 func (m *member) beat() time.Duration {
-	r, err := m.w.do(m.request())
+	r, err := m.line.do(m.request())
 	m.c.beats.Add(1)
 	if err != nil {
 		m.c.fail(err)
@@ -93,10 +144,7 @@ func (m *member) beat() time.Duration {
 		m.full = false
 		m.c.joined.Add(1)
 	}
-	if m.epoch != resp.MemberEpoch {
-		m.epoch = resp.MemberEpoch
-		m.c.changed()
-	}
+	m.epoch = resp.MemberEpoch
 	if resp.MemberID != nil {
 		m.id = *resp.MemberID
 	}
@@ -115,7 +163,10 @@ func (m *member) request() *kmsg.ConsumerGroupHeartbeatRequest {
 	case m.full:
 		assignor := "uniform"
 		req.RebalanceTimeoutMillis, req.SubscribedTopicNames, req.ServerAssignor = 60_000, []string{m.c.o.topic}, &assignor
-		req.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{}
+		req.RackID, req.Topics = m.rack, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
+		if m.c.o.topics > 0 {
+			req.SubscribedTopicNames, req.SubscribedTopicRegex = []string{}, new(m.c.o.topic+"-.*")
+		}
 	case m.ownedChanged:
 		m.ownedChanged = false
 		req.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{}
@@ -130,39 +181,67 @@ func (m *member) request() *kmsg.ConsumerGroupHeartbeatRequest {
 
 // take replaces the member's partitions by an assignment.
 func (m *member) take(topics []kmsg.ConsumerGroupHeartbeatResponseAssignmentTopic) {
-	m.own(m.owned, -1)
-	m.own(topics, 1)
-	m.owned, m.ownedChanged = topics, true
-	m.c.changed()
-}
-
-func (m *member) own(topics []kmsg.ConsumerGroupHeartbeatResponseAssignmentTopic, n int32) {
-	for _, t := range topics {
+	c := m.c
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, t := range m.owned {
 		for _, p := range t.Partitions {
-			m.c.owned.Add(int64(n))
-			if m.c.owners[p].Add(n) > 1 {
-				m.c.doubleOwners.Add(1)
-			}
+			delete(c.owned, partition{t.TopicID, p})
 		}
 	}
+	for _, t := range topics {
+		for _, p := range t.Partitions {
+			if c.owned[partition{t.TopicID, p}] {
+				c.doubleOwners++
+			}
+			c.owned[partition{t.TopicID, p}] = true
+		}
+	}
+	m.owned, m.ownedChanged = topics, true
+	c.changed()
 }
 
-func (c *crowd) launch(i int) {
-	c.wg.Add(1)
-	m := &member{c: c, id: fmt.Sprintf("%s-m%06d", c.o.group, i)}
-	go m.run(spread(c.addr, i, c.o.addresses))
+func (m *member) hasPartitions() bool {
+	m.c.mu.Lock()
+	defer m.c.mu.Unlock()
+	return len(m.owned) > 0
+}
+
+func (c *crowd) count() (owned, ownedTwice int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return len(c.owned), c.doubleOwners
+}
+
+// launch starts another member. If l is nil, the member gets a new connection, or shares that of the previous one.
+func (c *crowd) launch(l *line) {
+	i := len(c.members)
+	switch {
+	case l != nil:
+	case i%c.o.perConnection > 0 && i < c.o.n:
+		l = c.members[i-1].line
+	default:
+		l = c.newLine(spread(c.addr, i, c.o.addresses))
+	}
+	m := &member{c: c, line: l, id: fmt.Sprintf("%s-m%06d", c.o.group, i), full: true, stop: make(chan struct{}), left: make(chan struct{})}
+	if racks := strings.Split(c.o.racks, ","); c.o.racks != "" {
+		m.rack = &racks[i%len(racks)]
+	}
+	c.members = append(c.members, m)
+	go m.run()
 }
 
 // settle waits until every partition has one owner and nothing has changed for longer than a heartbeat
 // interval. It returns the time from the start of the measured phase to the last change. If settle has
 // waited longer than limit, it returns -1. The first parameter is the start of the measured phase.
-func (c *crowd) settle(from time.Duration, members int, limit time.Duration) time.Duration {
+func (c *crowd) settle(from time.Duration, limit time.Duration) time.Duration {
 	const quiet = 6 * time.Second
 	for {
 		time.Sleep(50 * time.Millisecond)
 		last, now := time.Duration(c.change.Load()), time.Since(c.begin)
-		if int(c.owned.Load()) == c.o.partitions && int(c.joined.Load()) >= members && now-max(last, from) > quiet {
-			return last - from
+		owned, _ := c.count()
+		if owned == c.partitions && int(c.joined.Load()) == len(c.members) && now-max(last, from) > quiet {
+			return max(last-from, 0)
 		}
 		if now-from > limit {
 			return -1
@@ -174,19 +253,15 @@ func (c *crowd) settle(from time.Duration, members int, limit time.Duration) tim
 // have their partitions, the load while nothing changes, and the time until another member has its
 // partitions.
 func members(ctx context.Context, o options) error {
-	if err := raiseFileLimit(uint64(o.n) + 200); err != nil {
-		return err
-	}
-	addr, err := o.coordinator(ctx, o.group)
+	c, err := newCrowd(ctx, o)
 	if err != nil {
 		return err
 	}
-	c := newCrowd(o, addr)
 	used := cpu(o.pid)
-	for i := range o.n {
-		c.launch(i)
+	for range o.n {
+		c.launch(nil)
 	}
-	join := c.settle(0, o.n, 10*time.Minute)
+	join := c.settle(0, 10*time.Minute)
 	joinCPU := cpu(o.pid) - used
 	beats, used, at := c.beats.Load(), cpu(o.pid), time.Now()
 	time.Sleep(o.duration)
@@ -194,22 +269,27 @@ func members(ctx context.Context, o options) error {
 	rate, steady, memory := float64(c.beats.Load()-beats)/span, (cpu(o.pid)-used)/span*100, rss(o.pid)
 	used = cpu(o.pid)
 	from := time.Since(c.begin)
-	c.launch(o.n)
-	one := c.settle(from, o.n+1, 5*time.Minute)
+	c.launch(nil)
+	one := c.settle(from, 5*time.Minute)
+	owned, twice := c.count()
 	why := c.why.Load()
 	fmt.Printf("mode=members n=%d partitions=%d join_all_s=%.2f join_cpu_s=%.2f hb_per_s=%.0f steady_cpu_pct=%.2f rss_mib=%.0f one_more_s=%.2f one_more_cpu_s=%.2f owned=%d owned_twice=%d errors=%d last_error=%v\n",
-		o.n, o.partitions, join.Seconds(), joinCPU, rate, steady, memory, one.Seconds(), cpu(o.pid)-used, c.owned.Load(), c.doubleOwners.Load(), c.errs.Load(), why)
+		o.n, o.partitions, join.Seconds(), joinCPU, rate, steady, memory, one.Seconds(), cpu(o.pid)-used, owned, twice, c.errs.Load(), why)
 	c.end()
 	return nil
 }
 
 // end tells all members to leave the group, and waits at most 20 s until they have left.
 func (c *crowd) end() {
-	close(c.stop)
-	done := make(chan struct{})
-	go func() { c.wg.Wait(); close(done) }()
-	select {
-	case <-done:
-	case <-time.After(20 * time.Second):
+	limit := time.After(20 * time.Second)
+	for _, m := range c.members {
+		close(m.stop)
+	}
+	for _, m := range c.members {
+		select {
+		case <-m.left:
+		case <-limit:
+			return
+		}
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// topics is a mode of kbench: it creates -n topics in requests of 100, and requests metadata until
+// topics is a mode of kbench: it creates -n topics in requests of up to 100, and requests metadata until
 // every partition has a leader.
 func topics(ctx context.Context, o options) error {
 	cl, err := o.client()
@@ -24,9 +24,10 @@ func topics(ctx context.Context, o options) error {
 	adm := kadm.NewClient(cl)
 	adm.SetTimeoutMillis(120_000)
 	used, start := cpu(o.pid), time.Now()
-	for i := 0; i < o.n; i += 100 {
+	step := max(min(100, 10_000/(o.partitions+1)), 1) // a request may create 10,000 topics and partitions
+	for i := 0; i < o.n; i += step {
 		var names []string
-		for k := i; k < min(i+100, o.n); k++ {
+		for k := i; k < min(i+step, o.n); k++ {
 			names = append(names, fmt.Sprintf("%s-%06d", o.topic, k))
 		}
 		rs, err := adm.CreateTopics(ctx, int32(o.partitions), int16(o.rf), nil, names...)
