@@ -76,7 +76,7 @@ func (m *metadata) handle(c *conn.Call, r *kmsg.MetadataRequest) {
 		w.visibleTopics(img)
 	case len(byID) > 0:
 		r.Topics = nil // a request can have 300,000 ids
-		writeByID(w, img, byID)
+		writeByID(w, img, withoutUnknownForJava(c, img, byID))
 	default:
 		m.writeByName(w, img, c, r)
 	}
@@ -148,6 +148,16 @@ func requestedIDs(r *kmsg.MetadataRequest) []ids.TopicID {
 		}
 	}
 	return distinct.Values(out)
+}
+
+// withoutUnknownForJava removes the ids of unknown topics if the client is Java. Its consumer throws on a topic without a
+// name, and loses the responses that have arrived at the same time. If one of them answers a heartbeat, it never sends
+// another, but keeps reading. Its admin client reports a missing id as UNKNOWN_TOPIC_ID by itself.
+func withoutUnknownForJava(c *conn.Call, img *image.Image, byID []ids.TopicID) []ids.TopicID {
+	if name, _ := c.Conn.Software(); name != javaClient {
+		return byID
+	}
+	return slices.DeleteFunc(byID, func(id ids.TopicID) bool { return img.Topics.ByID(id) == nil })
 }
 
 func writeByID(w *metadataWriter, img *image.Image, byID []ids.TopicID) {

@@ -97,6 +97,8 @@ var beyond = []struct {
 			"one. Kafka answers INCONSISTENT_GROUP_PROTOCOL.",
 		"A member's OffsetCommit for an unknown topic id is answered UNKNOWN_TOPIC_OR_PARTITION. Kafka answers " +
 			"UNKNOWN_TOPIC_ID, which Java retries instead of giving up the deleted topic, so its group cannot rebalance.",
+		"Metadata for Java's clients omits unknown topic ids. Kafka lists them without a name, after which a consumer " +
+			"with a pattern can stop its heartbeats for good.",
 		"A JoinGroup is not compared with the protocols that the same member had before. If it lacks the selected " +
 			"protocol of a group that was loaded or converted, it gets COORDINATOR_LOAD_IN_PROGRESS until the " +
 			"members have sent their lists again. Kafka answers INCONSISTENT_GROUP_PROTOCOL.",
