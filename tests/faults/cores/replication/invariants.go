@@ -340,13 +340,16 @@ func eachBatch(log *partlog.Log, from, to ids.Offset, f func(batch.View)) error 
 	return nil
 }
 
+// mayHaveMissed reports whether a batch may have been committed unseen. The checker runs between events, and a broker
+// that resumes after a pause may commit a batch and delete its topic in one event.
+func (c *checker) mayHaveMissed(id partitionID, offset ids.Offset) bool {
+	return offset >= c.history(id).end() && c.s.controller.committedImage().Topics.ByID(id.topic) == nil
+}
+
 // acked verifies a batch that was acknowledged with acks=all.
 func (c *checker) acked(id partitionID, offset ids.Offset, crc uint32, name string) {
 	c.ackedBatches++
-	// A broker may commit a batch and delete the topic in the same event. The checker then cannot find the
-	// batch.
-	exists := c.s.controller.committedImage().Topics.ByID(id.topic) != nil
-	if b := c.history(id).find(offset); b.crc != crc && (exists || b != batchRef{}) {
+	if b := c.history(id).find(offset); b.crc != crc && !c.mayHaveMissed(id, offset) {
 		fail("%s was acknowledged at offset %d of %v, where %+v is committed", name, offset, id, b)
 	}
 }
@@ -355,6 +358,9 @@ func (c *checker) acked(id partitionID, offset ids.Offset, crc uint32, name stri
 func (c *checker) consumed(id partitionID, v batch.View, by *consumer) {
 	got, h := refOf(v), c.history(id)
 	c.polled(id, by.id, got)
+	if c.mayHaveMissed(id, got.base) {
+		return
+	}
 	if b := h.find(got.base); b != got {
 		fail("a consumer of %v received %+v, where %+v is committed", id, got, b)
 	}
