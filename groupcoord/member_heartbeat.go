@@ -61,7 +61,12 @@ func (b *memberHeartbeat) handle(sh *shard, now int64) runtime.Outcome {
 	answerEarlier := sh.heldHeartbeats.supersede(b.group, b.member)
 	r, _, bad := b.of.decide(sh, false, now)
 	var o runtime.Outcome
-	held := bad != nil && b.delayRefusal(sh, bad, now) || bad == nil && r.Idle && b.tryHold(sh, r, now)
+	var held bool
+	if bad != nil {
+		held = b.delayRefusal(sh, bad, now)
+	} else if r.Idle {
+		held = b.tryHold(sh, r, now)
+	}
 	if !held {
 		o = b.conclude(sh, r, bad)
 	}

@@ -14,10 +14,16 @@ func (c *change) retarget(d *draft, before *MemberMetadata, epoch int32) goal {
 	if c.g.AssignmentEpoch >= epoch || c.ctx.Now < c.g.EarliestAssignment(c.ctx.Now) || !c.assignsInline(d) {
 		return goal{c.g.AssignmentEpoch, c.g.targetOf(d)}
 	}
+	a := c.assign(d, before, epoch)
+	return goal{epoch, a.targets[a.changing]}
+}
+
+// assign computes and writes the target assignment within this decision. The arguments are those of newAssignment.
+func (c *change) assign(d *draft, before *MemberMetadata, epoch int32) *assignment {
 	a := c.newAssignment(d, before, epoch)
 	a.compute()
-	c.write(a, a.inputID)
-	return goal{epoch, a.targets[a.changing]}
+	c.write(a, func(i int) (string, bool) { return a.members[i].ID, true })
+	return a
 }
 
 func (c *change) assignsInline(d *draft) bool {
@@ -104,9 +110,7 @@ func (gs *Groups) advanceGroup(g *Group, ctx modern.DecisionContext) Decision {
 	case ctx.Now < g.EarliestAssignment(ctx.Now):
 		g.scheduleAssignment(ctx.Now) // necessary if no new epoch has begun; for a new epoch, the replay of the epoch record also sets the timer
 	case c.assignsInline(nil):
-		a := c.newAssignment(nil, nil, epoch)
-		a.compute()
-		c.write(a, a.inputID)
+		c.assign(nil, nil, epoch)
 	case len(c.out) == 0: // otherwise the replay of these records sets the timer again
 		return Decision{Decision: modern.Decision{Job: c.startJob()}}
 	}

@@ -87,9 +87,6 @@ func (a *assignment) partitions(id ids.TopicID) int32 {
 	return t.Partitions
 }
 
-// inputID is the argument of write for an assignment that was computed within the same decision.
-func (a *assignment) inputID(i int) (string, bool) { return a.members[i].ID, true }
-
 // write adds the targets that have changed. The function idOf returns the present id of a member, or false if it has left.
 func (c *change) write(a *assignment, idOf func(i int) (string, bool)) {
 	g := c.g

@@ -250,8 +250,12 @@ func (gs *Groups) downgrades(g *Group, leaving []*Member) bool {
 			support[m.Classic.SupportedProtocols[i].Name]--
 		}
 	}
-	shareAssignor := slices.Contains(slices.Collect(maps.Values(support)), left)
-	return gs.cfg.Downgrade && left > 0 && left == classic && left <= gs.cfg.ClassicMaxSize && shareAssignor
+	onlyClassicRemain := left > 0 && left == classic
+	if !gs.cfg.Downgrade || !onlyClassicRemain || left > gs.cfg.ClassicMaxSize {
+		return false
+	}
+	haveCommonAssignor := slices.Contains(slices.Collect(maps.Values(support)), left)
+	return haveCommonAssignor
 }
 
 // downgrade removes the leaving members and converts the group to the classic protocol. If the draft d

@@ -45,9 +45,10 @@ func (c *change) countPartitions(d *draft, limit int) (n int) {
 		count(d.Topics.Names())
 	}
 	for name := range c.g.names { // the order does not matter for the comparison with the limit
-		if count([]string{name}); n >= limit {
+		if n >= limit {
 			break
 		}
+		count([]string{name})
 	}
 	for _, r := range c.g.resolved {
 		count(r.topics.Names())
