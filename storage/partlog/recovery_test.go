@@ -10,10 +10,11 @@ import (
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
-// readCounter counts the bytes that are read from .log files.
+// readCounter counts the bytes that are read from .log files, or from all files.
 type readCounter struct {
 	vfs.FS
-	read int64
+	allFiles bool
+	read     int64
 }
 
 type countedReads struct {
@@ -23,7 +24,7 @@ type countedReads struct {
 
 func (f *readCounter) OpenFile(name string, flag int) (vfs.File, error) {
 	file, err := f.FS.OpenFile(name, flag)
-	if err == nil && strings.HasSuffix(name, segment.LogSuffix) {
+	if err == nil && (f.allFiles || strings.HasSuffix(name, segment.LogSuffix)) {
 		file = &countedReads{file, f}
 	}
 	return file, err

@@ -31,6 +31,74 @@ func (q timeSearch) end() {
 	searchTurns.Leave(q.log)
 }
 
+// batchFinder is a method of segment.Search with its arguments.
+type batchFinder func(*segment.Search) (segment.Match, bool, error)
+
+// searchSegment returns the batch that `find` selects, or nil. Callers hold mu, which is released during the reads. The error
+// is ErrChanged if the segment was removed or truncated meanwhile.
+func (q timeSearch) searchSegment(s *segment.Segment, find batchFinder) (*searchedBatch, error) {
+	b, err := q.trySearch(s, find, s.HasSmallIndexes())
+	if err == segment.ErrNeedsIndexes {
+		b, err = q.trySearch(s, find, true)
+	}
+	if indexMayBeWrong(err) && q.log.reindexLocked(s) {
+		b, err = q.trySearch(s, find, true)
+	}
+	return b, err
+}
+
+func (q timeSearch) trySearch(s *segment.Segment, find batchFinder, loadsIndexes bool) (b *searchedBatch, err error) {
+	l := q.log
+	if err := l.loadForSearch(s, loadsIndexes); err != nil {
+		return nil, err
+	}
+	search, err := s.BeginSearch(l.nextBase(s), *l.epochs)
+	if err != nil {
+		return nil, err
+	}
+	defer search.Close()
+	start, truncations := l.start, l.truncations
+	var doubt error
+	left := l.unlockedFor(s, func() {
+		m, ok, findErr := find(search)
+		if err = findErr; ok {
+			doubt = search.Verify(&m)
+			b, err = readSearchedBatch(search.File(), &m.Header, m.Pos, start)
+		}
+	})
+	switch {
+	case left != nil:
+		return nil, left
+	case l.truncations != truncations:
+		return nil, ErrChanged
+	case err == nil && doubt != nil: // the cause may be a neighbour of the batch, or the leader-epoch history
+		err = l.verifyLocked(s, b.pos, b.pos+int64(b.header.Size))
+	}
+	if err != nil {
+		return nil, err
+	}
+	return b, nil
+}
+
+// loadForSearch opens a segment until a Tick finds it unused, as a read does. Callers hold mu, see searchSegment.
+func (l *Log) loadForSearch(s *segment.Segment, loadsIndexes bool) error {
+	files := s.FilesToLoad()
+	if loadsIndexes {
+		files = s.FilesToLoad(segment.IndexSuffix, segment.TimeSuffix)
+	}
+	if !files.Cached() {
+		if err := l.unlockedFor(s, files.Prefetch); err != nil {
+			return err
+		}
+	}
+	s.UsedSinceTick = true
+	l.markUsed()
+	if loadsIndexes {
+		return s.LoadIndexes(l.config.Load().IndexIntervalBytes)
+	}
+	return nil
+}
+
 // searchedBatch is the copy of a stored batch, which a search by time decompresses without the log's lock.
 type searchedBatch struct {
 	header segment.Header

@@ -116,7 +116,7 @@ func (r *reading) extent() segment.Extent {
 	return segment.Extent{File: r.file, Base: r.base, Next: r.nextBase, Size: r.size, Epochs: r.epochs}
 }
 
-// verifyLocked is like verify, but for searches that hold the lock and read few chunks. pos must be
+// verifyLocked is like verify, but for callers that hold the lock and read few chunks. pos must be
 // the start of a batch. Callers hold mu.
 func (l *Log) verifyLocked(s *segment.Segment, pos, end int64) error {
 	for next := pos; ; {

@@ -25,6 +25,6 @@
 //   - An index may lack entries at its end. So the largest timestamp is never taken from the time index alone
 //     (max_timestamp.go).
 //
-// A Segment is not safe for concurrent use: the locks of package partlog guard it. Only File is shared
-// with readers, and counts its references.
+// A Segment is not safe for concurrent use: the locks of package partlog guard it. A Search needs no lock. File is
+// shared with readers, and counts its references.
 package segment

@@ -22,6 +22,12 @@ func (s *Segment) MaxTimestamp(interval int32) (TimestampOffset, error) {
 	return s.max, err
 }
 
+// KnowsMaxTimestamp reports whether MaxTimestamp reads no file.
+func (s *Segment) KnowsMaxTimestamp() bool { return s.max.Timestamp != unknown }
+
+// KnownMaxTimestamp is MaxTimestamp for a segment that KnowsMaxTimestamp.
+func (s *Segment) KnownMaxTimestamp() TimestampOffset { return s.max }
+
 // TailScan reads the batch headers from the last entry of the time index to the end of the segment, and indexes them.
 // If the timestamps rise, these are only a few batches.
 type TailScan struct {

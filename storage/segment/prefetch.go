@@ -51,9 +51,6 @@ func (s *Segment) TxnsNeedFiles() bool {
 	return s.Aborts > 0 && (!s.inMemory(TxnSuffix) || s.TxnIndex == TxnIndexUnchecked)
 }
 
-// KnowsMaxTimestamp reports whether MaxTimestamp reads no file.
-func (s *Segment) KnowsMaxTimestamp() bool { return s.max.Timestamp != unknown }
-
 // None reports whether the segment needs no file.
 func (f Files) None() bool { return f.log == "" && len(f.indexes) == 0 }
 
@@ -102,35 +99,6 @@ func (s *Segment) Prefetcher(interval int32) Prefetcher {
 func (p Prefetcher) MaxTimestamp() {
 	defer p.copy.Unload()
 	_, _ = p.copy.MaxTimestamp(p.interval)
-}
-
-// Search prepares the search for the first record with a timestamp of at least ts, and the verification of its batch.
-func (p Prefetcher) Search(ts int64) {
-	c := p.copy
-	defer c.Unload()
-	times, _ := c.Times(p.interval)
-	older, _ := times.ByTime(c.Base, ts-1)
-	_, pos, ok, _ := c.Position(older.Offset, p.interval)
-	if !ok {
-		return
-	}
-	f := c.loaded.log
-	sc := NewScanner(f, pos, c.size)
-	defer sc.Close()
-	h, pos, err := sc.Next()
-	for err == nil && h.MaxTimestamp < ts {
-		h, pos, err = sc.Next()
-	}
-	if err != nil {
-		return
-	}
-	old, end := vfs.OldPagesOf(c.dir.FS), pos+int64(h.Size)
-	old.Load(f, pos, end-pos)
-	x := Extent{File: f.Through(old.Reader(f, c.size)), Base: c.Base, Next: math.MaxInt64, Size: c.size}
-	for from, to, ok := c.UnverifiedRange(pos, end); ok; from, to, ok = c.UnverifiedRange(pos, end) {
-		_ = x.Verify(c.loaded.index.buf, from, to)
-		c.MarkVerified(from)
-	}
 }
 
 // Txns prepares Segment.Txns, and the comparison of each abort with its first and its last batch. The argument is for the
