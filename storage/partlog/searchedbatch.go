@@ -3,6 +3,8 @@ package partlog
 import (
 	"context"
 	"errors"
+	"slices"
+	"sync"
 
 	"github.com/gregorbroker/gregor/internal/fair"
 	"github.com/gregorbroker/gregor/protocol/batch"
@@ -102,15 +104,18 @@ func (l *Log) loadForSearch(s *segment.Segment, loadsIndexes bool) error {
 // searchedBatch is the copy of a stored batch, which a search by time decompresses without the log's lock.
 type searchedBatch struct {
 	header segment.Header
-	stored []byte
+	stored *[]byte // from searchBuffers
 	path   string
 	pos    int64
 	start  ids.Offset // of the log
 }
 
+var searchBuffers = sync.Pool{New: func() any { return new([]byte) }}
+
 func readSearchedBatch(f *segment.File, h *segment.Header, pos int64, start ids.Offset) (*searchedBatch, error) {
-	b := &searchedBatch{header: *h, stored: make([]byte, h.Size), path: f.Name(), pos: pos, start: start}
-	if _, err := f.ReadAt(b.stored, pos); err != nil {
+	b := &searchedBatch{header: *h, stored: searchBuffers.Get().(*[]byte), path: f.Name(), pos: pos, start: start}
+	*b.stored = slices.Grow((*b.stored)[:0], h.Size)[:h.Size]
+	if _, err := f.ReadAt(*b.stored, pos); err != nil {
 		return nil, err
 	}
 	return b, nil
@@ -128,10 +133,12 @@ func (b *searchedBatch) search(slots *batch.Slots, ts int64) (found TimestampOff
 }
 
 // each calls a function for the records from the log's start on, until it returns false. Large records are cut.
+// It releases the batch's bytes, so it can be called only once.
 func (b *searchedBatch) each(slots *batch.Slots, visit func(*batch.Record) bool) error {
+	defer searchBuffers.Put(b.stored)
 	it := slots.Scanner(nil)
 	defer it.Release()
-	_, v, err := new(segment.Decoder).Next(b.stored)
+	_, v, err := new(segment.Decoder).Next(*b.stored)
 	if err == nil {
 		err = it.Reset(v)
 	}

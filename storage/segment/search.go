@@ -103,7 +103,7 @@ func (q *Search) ByTime(ts int64, from ids.Offset) (m Match, ok bool, err error)
 		return q.Scan(ts, from)
 	}
 	// All records up to the entry's offset are older than ts.
-	m, ok, err = q.first(older.Offset, anyBatch)
+	m, ok, err = q.first(older.Offset, older.Offset, anyBatch)
 	isDamaged := errors.Is(err, ErrCorrupt)
 	switch {
 	case err != nil && !isDamaged:
@@ -113,17 +113,17 @@ func (q *Search) ByTime(ts int64, from ids.Offset) (m Match, ok bool, err error)
 	case isDamaged || from > m.Last:
 		return q.Scan(ts, max(from, older.Offset))
 	}
-	return q.scan(m.Pos, from, reaches(ts))
+	return q.scan(m.Pos, m.Pos+int64(m.Size), from, reaches(ts))
 }
 
 // Scan is like ByTime, but does not use the time index.
 func (q *Search) Scan(ts int64, from ids.Offset) (m Match, ok bool, err error) {
-	return q.first(from, reaches(ts))
+	return q.first(from-1, from, reaches(ts))
 }
 
 // ByOffset returns the first batch whose last offset is not before the given one.
 func (q *Search) ByOffset(off ids.Offset) (m Match, ok bool, err error) {
-	return q.first(off, anyBatch)
+	return q.first(off-1, off, anyBatch)
 }
 
 func anyBatch(*Header) bool { return true }
@@ -144,7 +144,8 @@ func (q *Search) Verify(m *Match) error {
 // entryBefore returns the last time entry whose timestamp is smaller than ts.
 func (q *Search) entryBefore(ts int64) (e TimestampOffset, some bool, err error) {
 	base := q.extent.Base
-	window, err := q.times.window(timeEntry, func(entry []byte) bool { return TimeIndex(entry).At(base, 0).Timestamp >= ts })
+	isLater := func(entry []byte) bool { return TimeIndex(entry).At(base, 0).Timestamp >= ts }
+	window, err := q.times.window(timeEntry, isLater)
 	if err != nil {
 		return e, false, err
 	}
@@ -155,26 +156,27 @@ func (q *Search) entryBefore(ts int64) (e TimestampOffset, some bool, err error)
 	return e, some, nil
 }
 
-// first returns the first selected batch whose last offset is not before `from`.
-func (q *Search) first(from ids.Offset, selects func(*Header) bool) (m Match, ok bool, err error) {
+// first returns the first selected batch whose last offset is not before `from`. The scan begins at or before the offset
+// `begin`. If that is before `from`, Verify can compare the batch with the previous one.
+func (q *Search) first(begin, from ids.Offset, selects func(*Header) bool) (m Match, ok bool, err error) {
 	base := q.extent.Base
-	// The scan begins before that batch, so that Verify can compare the batch with the previous one.
-	window, err := q.offsets.window(offsetEntry, func(entry []byte) bool { return OffsetIndex(entry).At(base, 0).Offset >= from })
+	isLater := func(entry []byte) bool { return OffsetIndex(entry).At(base, 0).Offset > begin }
+	window, err := q.offsets.window(offsetEntry, isLater)
 	if err != nil {
 		return m, false, err
 	}
 	if q.offsets.isFile() && OffsetIndex(window).valid(base, q.extent.Size, math.MaxInt64) != len(window) {
 		return m, false, ErrNeedsIndexes
 	}
-	e, _ := OffsetIndex(window).ByOffset(base, from-1)
-	return q.scan(e.Position, from, selects)
+	e, _ := OffsetIndex(window).ByOffset(base, begin)
+	return q.scan(e.Position, e.Position, from, selects)
 }
 
-// scan is like first, but begins at the position of a batch.
-func (q *Search) scan(pos int64, from ids.Offset, selects func(*Header) bool) (m Match, ok bool, err error) {
+// scan is like first, but begins at the position of a batch. `previous` is like Match.previous for that batch.
+func (q *Search) scan(previous, pos int64, from ids.Offset, selects func(*Header) bool) (m Match, ok bool, err error) {
 	sc := NewScanner(q.extent.File, pos, q.extent.Size)
 	defer sc.Close()
-	for m.Pos = pos; ; {
+	for m.Pos = previous; ; {
 		m.previous = m.Pos
 		m.Header, m.Pos, err = sc.Next()
 		if err != nil {
@@ -197,9 +199,9 @@ func (q *Search) explain(err error) error {
 
 func (x *indexSource) isFile() bool { return x.name != "" }
 
-// window returns a part of the index that contains the last entry before the target, if there is one. It leaves the errors
+// window returns a part of the index that contains the entry before the later ones, if there is one. It leaves the errors
 // of the file to LoadIndexes.
-func (x *indexSource) window(entryBytes int64, isAtTarget func(entry []byte) bool) ([]byte, error) {
+func (x *indexSource) window(entryBytes int64, isLater func(entry []byte) bool) ([]byte, error) {
 	if !x.isFile() {
 		return x.entries, nil
 	}
@@ -219,7 +221,7 @@ func (x *indexSource) window(entryBytes int64, isAtTarget func(entry []byte) boo
 		if _, err := f.ReadAt(buf[:entryBytes], middle*entryBytes); err != nil {
 			return nil, ErrNeedsIndexes
 		}
-		if isAtTarget(buf) {
+		if isLater(buf) {
 			high = middle
 		} else {
 			low = middle
