@@ -301,11 +301,15 @@ func (m *Manager) openLog(p *Partition) (*partlog.Log, ids.DirectoryID, error) {
 
 // checkTopicID keeps a log whose topic id was lost in a crash from being opened while a complete replica is known. The log
 // may belong to an earlier topic of the same name, but it may also become the last copy.
+//
+// Nor does such a log compete with the last leader in an unclean recovery. It was never flushed, and its broker has lost
+// power, so no guarantee relies on its records.
 func (m *Manager) checkTopicID(p *Partition, reg *image.Partition) error {
 	self := m.opts.Node
 	otherLeads := reg.HasLeader() && !slices.Contains(reg.ISR, self)
+	otherLedLast := !reg.HasLeader() && !reg.IsElectable(self) && slices.ContainsFunc(reg.Replicas, reg.IsElectable)
 	otherWillLead := !reg.HasLeader() && !reg.IsEligible(self) && slices.ContainsFunc(reg.Replicas, reg.IsEligible)
-	if !otherLeads && !otherWillLead || !m.opts.Logs.LacksTopicID(p.TP()) {
+	if !otherLeads && !otherWillLead && !otherLedLast || !m.opts.Logs.LacksTopicID(p.TP()) {
 		return nil
 	}
 	if otherWillLead {

@@ -387,8 +387,12 @@ func TestLogWithoutTopicIDCountsOnlyAsALastResort(t *testing.T) {
 		next records.PartitionChangeRecord
 		end  ids.Offset
 	}{
-		"the eligible replica leads":       {records.PartitionChangeRecord{Leader: 2, ISR: []ids.NodeID{2}}, 0},
-		"the eligible replica has crashed": {records.PartitionChangeRecord{Leader: -2, EligibleLeaderReplicas: []ids.NodeID{}}, 3},
+		"the eligible replica leads":                {records.PartitionChangeRecord{Leader: 2, ISR: []ids.NodeID{2}}, 0},
+		"the eligible replica has lost its records": {records.PartitionChangeRecord{Leader: -2, EligibleLeaderReplicas: []ids.NodeID{}}, 3},
+		"the eligible replica has crashed": {records.PartitionChangeRecord{
+			Leader: -2, EligibleLeaderReplicas: []ids.NodeID{}, LastKnownELR: []ids.NodeID{2}}, 0},
+		"this replica has led last": {records.PartitionChangeRecord{
+			Leader: -2, EligibleLeaderReplicas: []ids.NodeID{}, LastKnownELR: []ids.NodeID{1}}, 3},
 	} {
 		w := newWorld(t)
 		w.create("t", 1, 1, 1)
