@@ -28,12 +28,12 @@ type backlog struct {
 }
 
 func ofBacklogs() (s stage) {
+	cheaper := atMost(.7).times(kafka)
 	for _, x := range []backlog{
 		{"backlog-48", "a backlog on the disk, 48 partitions", 48, false},
 		{"backlog-1000", "a backlog on the disk, 1,000 partitions", 1000, false},
 		{"backlog-cached", "a backlog in the page cache, 1,000 partitions", 1000, true},
 	} {
-		cheaper := atMost(.7).times(kafka)
 		s.measurements = append(s.measurements, measurement{name: x.name, subject: backlogs, run: onNode(x.read), kafka: afterWarmUp, rows: []row{
 			shows("franz_cpu", x.what+": CPU with franz-go", "s/GiB", cheaper).withFloor("floor_cpu"),
 			shows("franz_MBps", "… rate", "MB/s", atLeast(1).times(kafka)).withFloor("floor_MBps"),
@@ -41,7 +41,53 @@ func ofBacklogs() (s stage) {
 			shows("java_cpu", "… CPU with Java", "s/GiB", cheaper).withFloor("floor_cpu"),
 		}})
 	}
+	s.measurements = append(s.measurements, measurement{
+		name: "backlog-restart", subject: backlogs, run: onNode(readAfterRestart), rows: []row{
+			shows("disk_cpu", "a backlog on the disk after a restart, 48 partitions: CPU with franz-go", "s/GiB", cheaper),
+			shows("disk_MBps", "… rate", "MB/s", atLeast(1).times(kafka)),
+			shows("cached_cpu", "the same in the page cache: CPU", "s/GiB", cheaper),
+			shows("cached_MBps", "… rate", "MB/s", atLeast(1).times(kafka)),
+		}})
 	return s
+}
+
+// readAfterRestart reads records that an earlier process has written. Another topic first lets a new JVM compile its code.
+func readAfterRestart(b *bench, s *node.Server) (figures, error) {
+	warmUp := backlog{name: "backlog-48", partitions: 48}
+	topics := map[string]backlog{
+		"disk":   {name: "restart-disk", partitions: 48},
+		"cached": {name: "restart-cached", partitions: 48, cached: true},
+	}
+	if err := errors.Join(warmUp.writeOnce(b, s), topics["disk"].writeOnce(b, s), topics["cached"].writeOnce(b, s)); err != nil {
+		return nil, err
+	}
+	if _, err := s.Term(time.Minute); err != nil {
+		return nil, err
+	}
+	if err := s.Start(); err != nil {
+		return nil, err
+	}
+	for range 4 {
+		if _, err := warmUp.consumeWithFranz(b, s); err != nil {
+			return nil, err
+		}
+	}
+	out := figures{}
+	for _, name := range []string{"cached", "disk"} {
+		if err := topics[name].prepareCache(b, s); err != nil {
+			return nil, err
+		}
+		f, err := topics[name].consumeWithFranz(b, s)
+		if err != nil {
+			return nil, err
+		}
+		out[name+"_cpu"], out[name+"_MBps"] = f["cpu_s_per_gib"], f["MBps"]
+	}
+	return out, nil
+}
+
+func (x backlog) consumeWithFranz(b *bench, s *node.Server) (figures, error) {
+	return b.kb(s, "consume", "-t", x.name, "-bytes", fmt.Sprint(backlogBytes), "-partition-bytes", fmt.Sprint(1<<20))
 }
 
 // read lets each consumer read the whole topic. All rounds use one topic, because Apache Kafka needs long to create it.
@@ -54,9 +100,7 @@ func (x backlog) read(b *bench, s *node.Server) (figures, error) {
 		read func() (figures, error)
 	}
 	readers := []reader{
-		{"franz", func() (figures, error) {
-			return b.kb(s, "consume", "-t", x.name, "-bytes", fmt.Sprint(backlogBytes), "-partition-bytes", fmt.Sprint(1<<20))
-		}},
+		{"franz", func() (figures, error) { return x.consumeWithFranz(b, s) }},
 		{"librdkafka", func() (figures, error) { return b.consumeWithPython(s, x.name, backlogBytes) }},
 		{"floor", func() (figures, error) { return b.exec("files-floor", "-dir", s.LogDir(), "-t", x.name) }},
 	}

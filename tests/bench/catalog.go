@@ -40,6 +40,7 @@ func stages() []stage {
 		ofProduction(),
 		ofOldRecords(),
 		ofBacklogs(),
+		ofTimeSearches(),
 		{measurements: []measurement{ofCompaction()}},
 		{apart: true, measurements: []measurement{ofNewReplica()}},
 		ofNeighbours(),
