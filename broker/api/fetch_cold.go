@@ -7,19 +7,16 @@ import (
 	"time"
 
 	"github.com/gregorbroker/gregor/broker/replica"
+	"github.com/gregorbroker/gregor/broker/replica/oldrecords"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
-// maxLoadsPerFetch is the number of partitions whose records are loaded ahead of a client. The records of more partitions might
-// leave the page cache again before the client fetches them.
-const maxLoadsPerFetch = 8
-
 // loadRecheck is the time after which a request that waits for loads beyond its deadline reads its partitions again.
 const loadRecheck = time.Second
 
-// startLoads loads the cold partitions that have waited longest, so that all advance evenly. A partition that did not
-// fit into the response takes a place too, because its records already wait in the page cache.
+// startLoads loads the cold partitions that have waited longest, so that all advance evenly. A partition takes a place too if
+// its records already wait in the page cache: it did not fit into the response, or its load lasts for another read.
 func (f *fetchCall) startLoads(hasRecords bool) {
 	next := f.inTurn(func(r *replica.ReadResult) bool {
 		lacksRoom := hasRecords && isLeftOut(r) && !r.Pending && r.Wait == 0
@@ -27,11 +24,22 @@ func (f *fetchCall) startLoads(hasRecords bool) {
 	})
 	// If only some of the served partitions were loaded ahead, these would get more turns than the others.
 	served := f.inTurn(func(r *replica.ReadResult) bool { return r.WasCold && r.Slice.Len > 0 })
-	if len(next)+len(served) <= maxLoadsPerFetch {
+	places := oldrecords.MinPerReader
+	if len(next) > 0 {
+		perResponse := f.max / max(int(f.session.Partitions[next[0]].MaxBytes), 1)
+		places = f.reads[next[0]].part.LoadsPerReader(perResponse)
+	}
+	if len(next)+len(served) <= places {
 		next = append(next, served...)
+	} else {
+		for _, i := range served {
+			if f.reads[i].res.HasMoreLoaded && places > 1 { // the cold partitions advance in any case
+				places--
+			}
+		}
 	}
 	f.loads = 0
-	for _, i := range next[:min(len(next), maxLoadsPerFetch)] {
+	for _, i := range next[:min(len(next), places)] {
 		r := &f.reads[i]
 		r.res.Load(r.part, &r.options, min(int(f.session.Partitions[i].MaxBytes), f.max))
 		if r.res.Cold {

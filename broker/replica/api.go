@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/gregorbroker/gregor/broker/replica/oldrecords"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -184,13 +185,11 @@ type ReadResult struct {
 	// leader's (KIP-595). The reader must truncate its log to this offset. Nothing was
 	// read.
 	Diverging ids.OffsetAndEpoch
+	// State is zero without SkipCold.
+	oldrecords.State
 	// Pending says that the records are being downloaded, or are being read from the disk if Cold is set too. The
 	// partition wakes the waiters for wait.Loaded when they are there.
 	Pending bool
-	// Cold says that SkipCold has left the records out. WasCold says that the returned ones needed a load.
-	Cold, WasCold bool
-	// MayLoadAhead says that the next records are probably cold too, and that the disk is idle.
-	MayLoadAhead bool
 	// WithoutLease says that the leader may have been replaced. Its successor may have a higher high watermark.
 	WithoutLease bool
 	loaded       uint32 // Partition.loaded before the read

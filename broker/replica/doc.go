@@ -6,7 +6,7 @@
 //	partition.go       applies the decisions of core to a log and wakes the waiting requests
 //	gate.go            whether a partition may serve an append or a read, and what a client learns of a log's error
 //	append.go, read.go Produce and Fetch on a leader
-//	cold_read.go       loads records into the page cache while their fetch waits; disk_queue.go has the queue
+//	cold_read.go       connects package oldrecords to a partition; disk_queue.go has the queue of its loads
 //	batch_order.go     keeps the batches of a producer from overtaking one that has failed
 //	transaction_guards.go, marker_fence.go
 //	                   refuse late batches and markers of transactions
@@ -78,19 +78,6 @@
 //   - The high watermark waits at most 1.5 times replica.lag.time.max.ms for a follower that has stopped fetching,
 //     even if nobody writes records meanwhile.
 //   - A producer continues in a topic that was created again, and no batch overtakes its first one there.
-//
-// # Old records
-//
-// A read from the disk must not delay live traffic, even without a throttle (cold_read.go). These limits remain:
-//
-//   - A repair waits for the disk. So do ShareFetch and a search by time, which delay only their own connection.
-//   - The first append to an idle partition may wait for its indexes and its last page, and so does its connection.
-//   - With flush.messages, a flush shares the disk with the reads.
-//   - Only Linux is asked about its page cache. ZFS has a cache of its own, so all but the newest records seem cold
-//     there, and the limit of vfs.OldPages has no effect.
-//   - After a start, records are verified up to 1 MiB ahead of their reader. If one reader has more cold partitions
-//     than that limit has MiB, the disk reads most records twice.
-//   - On a link with one queue, live records wait for at least one old batch: 50 ms for 1 MB at 160 Mbit/s.
 //
 // # Locks
 //

@@ -30,7 +30,7 @@ func (r *remoteReads) read(log *partlog.Log, o *ReadOptions, res *ReadResult) er
 	}
 	res.loaded = r.p.cold.loaded.Load()
 	b, err := r.p.m.remote.Read(r.p, remote.ReadOptions{
-		From: o.From, MaxBytes: o.MaxBytes, MinOneBatch: o.MinOneBatch, Committed: o.Isolation == Committed, LocalStart: local, Wake: r.p.cold.wakePending,
+		From: o.From, MaxBytes: o.MaxBytes, MinOneBatch: o.MinOneBatch, Committed: o.Isolation == Committed, LocalStart: local, Wake: r.p.cold.Loaded,
 	})
 	if err != nil {
 		return err

@@ -37,12 +37,16 @@ func (q Query) TryRead() (Slice, error) {
 	return q.run()
 }
 
-// Load brings the whole slice into the page cache, and reports whether the records were cold.
+// Load brings the whole slice into the page cache, and reports whether the records were cold. The slice may exceed MaxBytes by
+// a block of the file.
 func (q Query) Load() (s Slice, wereCold bool, err error) {
 	q.loadBytes = math.MaxInt64
 	s, err = q.run()
 	return s, q.usedDisk, err
 }
+
+// OldPageLimit returns the bytes of the page cache that the loads of all logs in this log's directory share, or 0.
+func (l *Log) OldPageLimit() int64 { return vfs.OldPagesOf(l.dir.FS).Limit() }
 
 // errLoadFiles is returned by locate before it would load the files of a segment under the lock.
 var errLoadFiles = errors.New("the segment is not loaded")
@@ -70,7 +74,7 @@ const searchMargin = 16 << 10
 func (r *reading) searchOld(q *Query) error {
 	file := r.file
 	defer func() { r.file = file }()
-	expected := min(int64(q.MaxBytes)+searchMargin, r.size-r.seek)
+	expected := min(int64(q.MaxBytes)+searchMargin, r.end-r.seek)
 	if q.noWait {
 		cached := &vfs.CachedOnly{File: file.File}
 		_ = cached.Check(r.seek, expected) // if this succeeds, the other checks need no system call
@@ -80,12 +84,35 @@ func (r *reading) searchOld(q *Query) error {
 		}
 		return cached.Check(r.pos, r.end-r.pos)
 	}
-	old := vfs.OldPagesOf(r.log.dir.FS)
-	q.usedDisk = old.Load(file, r.seek, min(expected, q.loadBytes)) || r.seek < r.verifiedFrom
-	r.file = file.Through(old.Reader(file.File, r.size))
+	view := vfs.OldPagesOf(r.log.dir.FS).Reader(file.File, r.size)
+	if view.WholeBlocks = q.loadsBlocks(); view.WholeBlocks {
+		expected = r.extendToBlockEnd(int64(q.MaxBytes)) - r.seek
+	}
+	q.usedDisk = view.Prepare(r.seek, min(expected, q.loadBytes)) || r.seek < r.verifiedFrom
+	r.file = file.Through(view)
 	err := r.search(q)
 	if err == nil && !r.skip && r.end > r.seek+expected { // a large batch
-		old.Load(file, r.pos, min(r.end-r.pos, q.loadBytes))
+		view.Prepare(r.pos, min(r.end-r.pos, q.loadBytes))
 	}
 	return err
+}
+
+// loadsBlocks reports whether the query is a Load whose reader will need only a few reads for a block.
+func (q *Query) loadsBlocks() bool {
+	return q.loadBytes == math.MaxInt64 && q.MaxBytes >= vfs.BlockBytes/4
+}
+
+// extendToBlockEnd returns the position up to which to load. It sets r.stop so that the search and the verification of the
+// slice usually read nothing beyond that position.
+func (r *reading) extendToBlockEnd(maxBytes int64) (end int64) {
+	margin := int64(searchMargin)
+	if r.seek < r.verifiedFrom {
+		margin += segment.Chunk // the last batch of a chunk ends in the next one
+	}
+	end = vfs.BlockEnd(r.seek + maxBytes + margin)
+	r.stop = end - margin
+	if end >= r.end {
+		end, r.stop = r.end, r.end
+	}
+	return end
 }

@@ -232,6 +232,7 @@ type reading struct {
 	firstBase    ids.Offset // base offset of the first batch if it was searched for
 	first        int        // size of the first batch, 0 if unknown
 	end          int64      // end of the slice
+	stop         int64      // unless it is 0, this position limits the slice instead of MaxBytes
 	limit        ids.Offset
 	limited      bool       // findLimit must still move the end of the slice
 	nextBase     ids.Offset // base offset of the following segment
@@ -326,6 +327,9 @@ func (r *reading) upTo() ids.Offset {
 func (r *reading) find(from ids.Offset, maxBytes int64, minOne bool) error {
 	if err := r.resolve(from); err != nil || r.skip {
 		return err
+	}
+	if r.stop > 0 {
+		maxBytes = max(r.stop-r.pos, 0)
 	}
 	err := r.cut(maxBytes, minOne)
 	if err == nil {

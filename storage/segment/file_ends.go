@@ -27,7 +27,7 @@ func (s *Segment) readMaxFromEnds() {
 	}
 	index := OffsetIndex(s.dir.readIndexEnd(s.Base, IndexSuffix, offsetEntry))
 	from, found := index.ByOffset(s.Base, last.Offset)
-	if !found || index.valid(s.Base, size, math.MaxInt64) != len(index) || size-from.Position > chunk {
+	if !found || index.valid(s.Base, size, math.MaxInt64) != len(index) || size-from.Position > shortRead {
 		return
 	}
 	f, err := s.Log()

@@ -11,6 +11,9 @@ import (
 // last entry says only that no earlier batch is newer. It counts as the segment's largest timestamp once a TailScan has read the
 // headers of the later batches, or if the owner has stored the result of DistantMax.
 
+// shortRead is a number of bytes that takes so little time to read that readers and appends may wait for it.
+const shortRead = 1 << 20
+
 // MaxTimestamp returns the largest timestamp and the last offset of the batch with this timestamp.
 // Without timestamps it returns -1. The first call may need a TailScan, which the owner can run beforehand without its lock.
 func (s *Segment) MaxTimestamp(interval int32) (TimestampOffset, error) {
@@ -84,7 +87,7 @@ func (s *Segment) newTailScan(last TimestampOffset, interval int32) (*TailScan, 
 }
 
 // IsLong reports whether the scan covers so many bytes that readers and appends should not wait for it.
-func (t *TailScan) IsLong() bool { return t.indexed.size-t.from > chunk }
+func (t *TailScan) IsLong() bool { return t.indexed.size-t.from > shortRead }
 
 // Run reads the headers. It does not use the segment, so it needs no lock.
 func (t *TailScan) Run() {
@@ -160,7 +163,7 @@ func (s *Segment) DistantMax() (ids.Offset, bool) {
 	case h != nil && h.index.loaded:
 		s.distantMax = 0
 		e, _ := OffsetIndex(h.index.buf).ByOffset(s.Base, s.max.Offset)
-		if s.max.Timestamp >= 0 && s.size-e.Position > chunk {
+		if s.max.Timestamp >= 0 && s.size-e.Position > shortRead {
 			s.SetDistantMax(s.max.Offset)
 		}
 	case !s.isDistantMax(s.max.Offset):

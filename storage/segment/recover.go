@@ -437,7 +437,7 @@ func (s *Segment) keepFlushedIndex(size int64, flushed ids.Offset) (start int64,
 	}
 	last, _ := OffsetIndex(x).ByOffset(s.Base, top.Offset)
 	newest = &top
-	if e, _ := OffsetIndex(x).ByOffset(s.Base, flushed); e.Position-last.Position > chunk && top.isNewest(s.loaded.log, last.Position, e.Position) {
+	if e, _ := OffsetIndex(x).ByOffset(s.Base, flushed); e.Position-last.Position > shortRead && top.isNewest(s.loaded.log, last.Position, e.Position) {
 		last, newest = e, nil
 	}
 	if last.Position == 0 {

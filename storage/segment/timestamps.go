@@ -7,14 +7,14 @@ import (
 )
 
 // VerifyNewest sets IndexesPartial if the batch with the largest timestamp, or one soon after it, is damaged. The time index may have
-// been built from the damaged log, also by an earlier process. It reads at most a chunk, once. MaxTimestamp must have been called.
+// been built from the damaged log, also by an earlier process. It makes one short read, once. MaxTimestamp must have been called.
 func (s *Segment) VerifyNewest(interval int32) error {
 	if s.newestVerified || s.IndexesPartial || s.VerifiedFrom() == 0 {
 		return nil
 	}
 	_, pos, ok, err := s.Position(s.max.Offset, interval)
 	if err == nil && ok {
-		err = Extent{File: s.loaded.log, Base: s.Base, Next: math.MaxInt64, Size: s.size}.VerifyFrom(pos, min(pos+chunk, s.size))
+		err = Extent{File: s.loaded.log, Base: s.Base, Next: math.MaxInt64, Size: s.size}.VerifyFrom(pos, min(pos+shortRead, s.size))
 	}
 	s.newestVerified, s.IndexesPartial = err == nil, s.IndexesPartial || errors.Is(err, ErrCorrupt)
 	return nilIf(err, ErrCorrupt)

@@ -14,9 +14,9 @@ import (
 // returned without a check. All other batches are verified before they are read for the first time.
 // This is done once per process, for one chunk of the file at a time.
 
-// chunk is the size of the ranges in which a log file is verified. It takes so little time to read a
-// chunk that a consumer does not notice the delay.
-const chunk = 1 << 20
+// Chunk is the size of the ranges in which a log file is verified. A chunk stays in the processor's cache between its
+// read and its checksums.
+const Chunk = 256 << 10
 
 // ErrOffsetIndex is returned when an index entry does not point to the batch with the entry's offset.
 // Reindex rebuilds the index.
@@ -60,9 +60,9 @@ func (s *Segment) VerifiedFrom() int64 {
 // verified. `ok` is false if there is no such chunk.
 func (s *Segment) UnverifiedRange(pos, end int64) (from, to int64, ok bool) {
 	trusted := s.VerifiedFrom()
-	for c := pos / chunk; c*chunk < min(end, trusted); c++ {
+	for c := pos / Chunk; c*Chunk < min(end, trusted); c++ {
 		if !s.verified.has(c) {
-			return c * chunk, min((c+1)*chunk, trusted), true
+			return c * Chunk, min((c+1)*Chunk, trusted), true
 		}
 	}
 	return 0, 0, false
@@ -73,19 +73,19 @@ func (s *Segment) UnverifiedRange(pos, end int64) (from, to int64, ok bool) {
 func (s *Segment) MarkVerified(from int64) {
 	s.verified.from = s.VerifiedFrom()
 	if from < s.verified.from {
-		s.verified.add(from / chunk)
+		s.verified.add(from / Chunk)
 	}
 }
 
 // MarkUnverified records that the batch at pos must be verified again.
 func (s *Segment) MarkUnverified(pos int64) {
 	if from := s.VerifiedFrom(); pos >= from {
-		for c := (from + chunk - 1) / chunk; c*chunk < s.size; c++ {
+		for c := (from + Chunk - 1) / Chunk; c*Chunk < s.size; c++ {
 			s.verified.add(c)
 		}
 		s.verified.from = s.size
 	}
-	if c := pos / chunk; s.verified.has(c) {
+	if c := pos / Chunk; s.verified.has(c) {
 		s.verified.ranges[c/64] &^= 1 << (c % 64)
 	}
 }

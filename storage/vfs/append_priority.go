@@ -3,8 +3,8 @@ package vfs
 import "time"
 
 // An append reads the disk if the last page or the indexes of its segment were evicted. Loads keep the disk's queue full, and
-// the appends of one connection run in turn, so each would wait for that queue again. After a slow append, the loads therefore
-// pause for twice as long as it took. The queue drains in the first half, and the appends behind it then find the disk idle.
+// the appends of one connection run in turn, so each would wait for that queue again. The loads therefore pause during a slow
+// append, and afterwards for twice as long as it took. The appends behind it then find the disk idle.
 const (
 	slowAppend   = 5 * time.Millisecond
 	maxLoadPause = 100 * time.Millisecond
@@ -15,7 +15,7 @@ const (
 // TimedAppend is an append that has begun.
 type TimedAppend struct {
 	old   *OldPages // nil if it is not timed
-	began time.Time
+	began *time.Time
 }
 
 // Loading reports whether a load uses the disk now.
@@ -26,7 +26,9 @@ func (o *OldPages) BeginAppend(n int) TimedAppend {
 	if n > maxTimedAppend || !o.Loading() {
 		return TimedAppend{}
 	}
-	return TimedAppend{o, time.Now()}
+	began := new(time.Now())
+	o.appendBegan.CompareAndSwap(nil, began)
+	return TimedAppend{o, began}
 }
 
 // End is called after the append.
@@ -34,15 +36,19 @@ func (a TimedAppend) End() {
 	if a.old == nil {
 		return
 	}
-	if took := time.Since(a.began); took > slowAppend {
+	if took := time.Since(*a.began); took > slowAppend {
 		a.old.pausedUntil.Store(new(time.Now().Add(min(2*took, maxLoadPause))))
 	}
+	a.old.appendBegan.CompareAndSwap(a.began, nil)
 }
 
-// yieldToAppends is called before each step of a load. It waits only once, so that loads always make progress.
+// yieldToAppends is called before each step of a load. Its waits are limited, so that loads always make progress.
 func (o *OldPages) yieldToAppends() {
-	if o == nil {
-		return
+	for range maxLoadPause / slowAppend {
+		if began := o.appendBegan.Load(); began == nil || time.Since(*began) <= slowAppend {
+			break
+		}
+		time.Sleep(slowAppend)
 	}
 	if until := o.pausedUntil.Load(); until != nil {
 		time.Sleep(time.Until(*until))

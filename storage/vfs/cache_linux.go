@@ -63,11 +63,11 @@ func (f osFile) ownsPages() bool {
 	return unix.Fstatfs(int(f.Fd()), &fs) == nil && (fs.Type == unix.EXT4_SUPER_MAGIC || fs.Type == unix.XFS_SUPER_MAGIC)
 }
 
-// isDelivered reads one byte of each request to the disk, because cachestat also counts pages that are still on their way.
+// isDelivered reads the last byte and one of each block, because cachestat also counts pages that are still on their way.
 // The pages must exist, or these reads would start the kernel's read-ahead.
 func (f osFile) isDelivered(off, n int64) bool {
 	oneByte, last := [][]byte{{0}}, off+n-1
-	for pos := off; pos < last+adviceBytes; pos += adviceBytes {
+	for pos := off; pos < last+BlockBytes; pos += BlockBytes {
 		if _, err := unix.Preadv2(int(f.Fd()), oneByte, min(pos, last), unix.RWF_NOWAIT); err != nil {
 			return false
 		}

@@ -1,6 +1,7 @@
 package vfs
 
 import (
+	"errors"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -34,7 +35,7 @@ func TestOldPagesInTheRealPageCache(t *testing.T) {
 		return
 	}
 	check(f.Sync())
-	old, buf := &OldPages{fsys: OS, limit: limit}, make([]byte, 100_000)
+	old, buf := newOldPages(OS, limit), make([]byte, 100_000)
 	for name, read := range map[string]func(off int64) error{
 		"loads": func(off int64) error {
 			old.Load(f, off, int64(len(buf)))
@@ -58,6 +59,42 @@ func TestOldPagesInTheRealPageCache(t *testing.T) {
 		}
 		if cached == 0 || cached > 2*limit {
 			t.Errorf("%s: %d bytes are cached, want about %d", name, cached, limit)
+		}
+	}
+}
+
+// A reader of a loaded block must not start the kernel's read-ahead, whose pages nobody would count.
+func TestLoadReadsExactlyItsBlock(t *testing.T) {
+	const size = 3*BlockBytes + 300_000
+	dir := t.TempDir()
+	var fs unix.Statfs_t
+	if err := unix.Statfs(dir, &fs); err != nil || fs.Type != unix.EXT4_SUPER_MAGIC && fs.Type != unix.XFS_SUPER_MAGIC {
+		t.Log("this file system may not drop pages")
+		return
+	}
+	f, err := OS.OpenFile(filepath.Join(dir, "log"), os.O_RDWR|os.O_CREATE)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	_, err = f.WriteAt(make([]byte, size), 0)
+	if err := errors.Join(err, f.Sync()); err != nil {
+		t.Fatal(err)
+	}
+	for off := int64(0); off < size; off += BlockBytes {
+		if err := f.Forget(0, size); err != nil {
+			t.Fatal(err)
+		}
+		f.Load(off, BlockBytes)
+		n := min(BlockBytes, size-off)
+		if cached := f.Cached(off, n); cached != n {
+			t.Fatalf("%d of %d bytes at %d are cached", cached, n, off)
+		}
+		if _, err := f.ReadAt(make([]byte, n), off); err != nil {
+			t.Fatal(err)
+		}
+		if next := off + BlockBytes; next < size && f.(osFile).countCached(next, size-next) > 0 {
+			t.Errorf("the kernel has read beyond the block at %d", off)
 		}
 	}
 }

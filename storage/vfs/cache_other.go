@@ -10,4 +10,6 @@ func (osFile) Cached(_, n int64) int64 { return n }
 
 func (osFile) StartRead(int64, int64) {}
 
+func (osFile) Load(int64, int64) {}
+
 func openCached(name string) (*os.File, error) { return openFile(name, os.O_RDONLY, 0) }

@@ -200,4 +200,5 @@ func copyBlock(dst, src []byte, b int64, n int) {
 func (f *memFile) StartWriteback(int64, int64) {}
 
 func (f *memFile) Cached(_, n int64) int64 { return n }
+func (f *memFile) Load(int64, int64)       {}
 func (f *memFile) StartRead(int64, int64)  {}

@@ -131,5 +131,6 @@ func (f *movableFile) Name() string { return f.name }
 
 func (*movableFile) Fd() uintptr                 { return NoFd }
 func (*movableFile) Cached(_, n int64) int64     { return n }
+func (*movableFile) Load(int64, int64)           {}
 func (*movableFile) StartRead(int64, int64)      {}
 func (*movableFile) StartWriteback(int64, int64) {}

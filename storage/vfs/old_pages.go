@@ -1,10 +1,13 @@
 package vfs
 
 import (
+	"context"
 	"os"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"golang.org/x/sync/semaphore"
 )
 
 // OldPages limits the page cache that old records take: those that are read from the disk, and those that are written
@@ -15,8 +18,10 @@ import (
 type OldPages struct {
 	fsys        FS
 	limit       int64
+	queue       *semaphore.Weighted       // of queuedBytes
 	waiting     atomic.Int64              // calls of Load that need the disk
 	pausedUntil atomic.Pointer[time.Time] // see append_priority.go
+	appendBegan atomic.Pointer[time.Time] // of one append that is running, or nil
 
 	mu     sync.Mutex // no I/O is done while mu is held
 	ranges []fileRange
@@ -29,12 +34,17 @@ type fileRange struct {
 	from, to int64
 }
 
+// BlockBytes is the size and the alignment of the ranges that File.Load reads most cheaply.
+const BlockBytes = 2 << 20
+
 const (
 	// readUnit is the alignment of reads from the disk. Cloud disks limit the number of reads, and not only their bytes.
 	readUnit = 64 << 10
-	// loadStep is the number of bytes that all loads together put into the disk's queue. Any other read waits behind them,
-	// such as that of an append to a page that was evicted.
-	loadStep = 1 << 20
+	// queuedBytes is what all loads together put into the disk's queue. Any other read waits behind them, such as that of an
+	// append to a page that was evicted. With half as much, a disk that needs 2 ms for a read would not reach 1 GB/s.
+	queuedBytes = 2 * BlockBytes
+	// readAheadUnit is the number of bytes that a SequentialReader asks for at a time.
+	readAheadUnit = 1 << 20
 	// writebackUnit is the number of bytes that Written passes to the disk at a time.
 	writebackUnit = 2 << 20
 	// A new range is merged with one of the latest mergeWindow ranges, while that has less than mergedBytes.
@@ -43,7 +53,11 @@ const (
 )
 
 // LimitOldPages sets the limit of the Pool's OldPages, in bytes. It must be called before the Pool is used.
-func (p *Pool) LimitOldPages(limit int64) { p.old = &OldPages{fsys: p, limit: limit} }
+func (p *Pool) LimitOldPages(limit int64) { p.old = newOldPages(p, limit) }
+
+func newOldPages(fsys FS, limit int64) *OldPages {
+	return &OldPages{fsys: fsys, limit: limit, queue: semaphore.NewWeighted(queuedBytes)}
+}
 
 // OldPagesOf returns the OldPages of a log directory's Pool, and nil for other file systems.
 func OldPagesOf(fsys FS) *OldPages {
@@ -56,68 +70,102 @@ func OldPagesOf(fsys FS) *OldPages {
 // Load brings [off, off+n) into the page cache, and reports whether it needed the disk. It leaves errors to the reader
 // that follows.
 func (o *OldPages) Load(f File, off, n int64) (usedDisk bool) {
-	from := off + f.Cached(off, n)
-	if from >= off+n {
-		return false
-	}
-	waiting := new(atomic.Int64)
-	if o != nil {
-		waiting = &o.waiting
-	}
-	waiting.Add(1)
-	defer waiting.Add(-1)
-	oneByte := make([]byte, 1)
-	for to := from; from < off+n; from = to {
-		o.yieldToAppends()
-		to = min(roundUp(from+max(loadStep/waiting.Load(), readUnit), readUnit), off+n)
-		missing := o.startRead(f, from, to)
-		// The disk usually delivers the end last, so only the first of these reads waits.
-		for end := to; end > missing; end = roundUp(end, readUnit) - readUnit {
-			if _, err := f.ReadAt(oneByte, end-1); err != nil {
-				return true
-			}
+	for pos, end := off, off+n; pos < end; {
+		if pos += f.Cached(pos, end-pos); pos == end {
+			break
 		}
+		from := pos &^ (readUnit - 1)
+		pos = min(roundUp(pos+1, BlockBytes), roundUp(end, readUnit))
+		o.loadStep(f, from, pos)
+		usedDisk = true
 	}
-	return true
+	return usedDisk
 }
 
-// startRead asks the disk for the part of [from, to) that is not cached, and returns where that part begins. The kernel's
-// own read-ahead is avoided, because its pages could not be counted.
-func (o *OldPages) startRead(f File, from, to int64) (missing int64) {
-	missing = from + f.Cached(from, to-from)
-	if missing < to {
+// loadStep reads at most a block, when the disk's queue has room for it.
+func (o *OldPages) loadStep(f File, from, to int64) {
+	if o == nil {
+		f.Load(from, to-from)
+		return
+	}
+	o.waiting.Add(1)
+	defer o.waiting.Add(-1)
+	_ = o.queue.Acquire(context.Background(), to-from) // fails only if the context ends
+	defer o.queue.Release(to - from)
+	o.yieldToAppends()
+	o.add(fileRange{f.Name(), from, to})
+	f.Load(from, to-from)
+}
+
+// startRead asks the disk for the part of [from, to) that is not cached. The kernel's own read-ahead is avoided, because its
+// pages could not be counted.
+func (o *OldPages) startRead(f File, from, to int64) {
+	if missing := from + f.Cached(from, to-from); missing < to {
 		r := fileRange{f.Name(), missing &^ (readUnit - 1), roundUp(to, readUnit)}
 		f.StartRead(r.from, r.to-r.from)
 		o.add(r)
 	}
-	return missing
 }
+
+// BlockEnd returns the first position from pos on at which a block ends.
+func BlockEnd(pos int64) int64 { return roundUp(pos, BlockBytes) }
 
 func roundUp(n, unit int64) int64 { return (n + unit - 1) &^ (unit - 1) }
 
-// Reader returns a view of a file of the given size, whose reads from the disk count as old pages.
-func (o *OldPages) Reader(f File, size int64) File { return &oldReader{File: f, old: o, size: size} }
+// Limit returns the limit in bytes, or 0 if there is none.
+func (o *OldPages) Limit() int64 {
+	if o == nil {
+		return 0
+	}
+	return o.limit
+}
+
+// OldReader is a view of a file whose reads from the disk count as old pages. It is not safe for concurrent use.
+type OldReader struct {
+	File
+	// WholeBlocks lets a read from the disk continue to the end of its block.
+	WholeBlocks bool
+	old         *OldPages
+	size        int64
+	from, to    int64 // the range of Prepare
+}
+
+// Reader returns a view of a file of the given size.
+func (o *OldPages) Reader(f File, size int64) *OldReader {
+	return &OldReader{File: f, old: o, size: size}
+}
+
+// Prepare is OldPages.Load for a range that is read next.
+func (r *OldReader) Prepare(off, n int64) (usedDisk bool) {
+	r.from, r.to = off, off+n
+	return r.old.Load(r.File, off, n)
+}
+
+// ReadAt implements File.
+func (r *OldReader) ReadAt(p []byte, off int64) (int, error) {
+	end := min(off+int64(len(p)), r.size)
+	isPrepared := r.from <= off && end <= r.to
+	if off < end && !isPrepared && r.Cached(off, end-off) < end-off {
+		if r.WholeBlocks {
+			end = min(BlockEnd(end), r.size)
+		}
+		r.old.Load(r.File, off, end-off)
+	}
+	return r.File.ReadAt(p, off)
+}
 
 // SequentialReader is like Reader, but the disk reads ahead while the caller works.
-func (o *OldPages) SequentialReader(f File, size int64) File {
-	return &oldReader{File: f, old: o, size: size, readsAhead: true}
-}
+func (o *OldPages) SequentialReader(f File, size int64) File { return &sequentialReader{f, o, size} }
 
-type oldReader struct {
+type sequentialReader struct {
 	File
-	old        *OldPages
-	size       int64
-	readsAhead bool
+	old  *OldPages
+	size int64
 }
 
-func (r *oldReader) ReadAt(p []byte, off int64) (int, error) {
-	end := off + int64(len(p))
-	switch {
-	case off >= r.size:
-	case r.readsAhead:
-		r.old.startRead(r.File, off, min(roundUp(end+loadStep/2, loadStep), r.size))
-	default:
-		r.old.Load(r.File, off, min(end, r.size)-off)
+func (r *sequentialReader) ReadAt(p []byte, off int64) (int, error) {
+	if end := off + int64(len(p)); off < r.size {
+		r.old.startRead(r.File, off, min(roundUp(end+readAheadUnit/2, readAheadUnit), r.size))
 	}
 	return r.File.ReadAt(p, off)
 }

@@ -326,6 +326,14 @@ func (f *PooledFile) StartRead(off, n int64) {
 	})
 }
 
+// Load implements File.
+func (f *PooledFile) Load(off, n int64) {
+	_ = f.do(false, func(file File) error { // the read itself reports errors
+		file.Load(off, n)
+		return nil
+	})
+}
+
 // VolumeID returns Volume.ID, or "" if the file system has no volumes.
 func (p *Pool) VolumeID() string {
 	if p.volume == nil {

@@ -95,6 +95,9 @@ type File interface {
 	Cached(off, n int64) int64
 	// StartRead asks the kernel to begin reading [off, off+n) into the page cache.
 	StartRead(off, n int64)
+	// Load reads [off, off+n) into the page cache, and waits for it. A block (see BlockBytes) needs the least CPU time. The
+	// next read reports errors.
+	Load(off, n int64)
 	// Forget drops the cached clean pages of [off, off+n), so that the next read comes from the disk. If a
 	// sync has failed in this process or in an earlier process, the cache may have data that the disk does
 	// not have.

@@ -208,6 +208,11 @@ func (f *watchedFile) StartRead(off, n int64) {
 	f.File.StartRead(off, n)
 }
 
+func (f *watchedFile) Load(off, n int64) {
+	defer f.w.quick.begin().Add(-1)
+	f.File.Load(off, n)
+}
+
 func (f *watchedFile) Close() error {
 	defer f.w.slow.begin().Add(-1)
 	return f.File.Close()

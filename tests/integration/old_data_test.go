@@ -16,6 +16,7 @@ import (
 	"github.com/gregorbroker/gregor/broker/node/faultdisk"
 	"github.com/gregorbroker/gregor/broker/node/faultnet"
 	"github.com/gregorbroker/gregor/internal/bubble"
+	"github.com/gregorbroker/gregor/storage/vfs"
 	"github.com/gregorbroker/gregor/tests/rig"
 )
 
@@ -351,7 +352,7 @@ func TestOldDataHoldsTheFetchOfAFollowerWithConsumers(t *testing.T) {
 		c.coolDown()
 		req, p := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
 		p.HighWatermark, p.PartitionMaxBytes = 0, 1<<20
-		req.ReplicaState.ID, req.MaxWaitMillis, req.MinBytes = 3, 500, 1
+		req.ReplicaState.ID, req.MaxWaitMillis, req.MinBytes = 3, 1000, 1
 		req.Topics = []kmsg.FetchRequestTopic{{TopicID: id, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
 		resp, err := req.RequestWith(c.Ctx, c.Client.Broker(1))
 		c.Must(err)
@@ -366,6 +367,7 @@ func TestOldDataAdvancesEvenly(t *testing.T) {
 	for name, x := range map[string]struct {
 		partitions, maxBytes int32
 		session, follower    bool
+		blocks               bool // the reads are large enough for loads of whole blocks
 		pause                time.Duration
 	}{
 		"no session":       {partitions: 48},
@@ -374,11 +376,17 @@ func TestOldDataAdvancesEvenly(t *testing.T) {
 		"few partitions":   {partitions: 6, pause: 800 * time.Millisecond},
 		"session":          {partitions: 48, session: true},
 		"session, slow":    {partitions: 12, session: true, pause: 800 * time.Millisecond},
+		"blocks":           {partitions: 12, blocks: true},
 		"follower":         {partitions: 20, session: true, follower: true, pause: 800 * time.Millisecond},
 	} {
 		t.Run(name, func(t *testing.T) {
 			rig.Run(t, func(t *testing.T) {
-				const perTurn, perPartition = 13, 4 * 13 // records
+				readBytes, turnBytes := int32(256<<10), int64(256<<10)
+				if x.blocks {
+					readBytes, turnBytes = 1<<20, vfs.BlockBytes
+				}
+				perTurn := turnBytes / oldRecordBytes
+				perPartition := 4 * perTurn
 				c := startOldData(t, nearTrip)
 				id := c.CreateTopic("old", nil, slices.Repeat([][]int32{{1, 3}}, int(x.partitions))...)
 				c.Stop(3)
@@ -392,7 +400,7 @@ func TestOldDataAdvancesEvenly(t *testing.T) {
 						c.Must(c.Client.ProduceSync(c.Ctx, record).FirstErr())
 					}
 					p := kmsg.NewFetchRequestTopicPartition()
-					p.Partition, p.PartitionMaxBytes = i, 256<<10
+					p.Partition, p.PartitionMaxBytes = i, readBytes
 					req.Topics[0].Partitions = append(req.Topics[0].Partitions, p)
 				}
 				if x.follower {
@@ -420,4 +428,35 @@ func TestOldDataAdvancesEvenly(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The reads of a cloud volume take 2 ms each, and do not wait for each other.
+func TestOldDataFillsADeepQueue(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		const partitions, recordBytes, count = 12, 60_000, 1200
+		o := rig.Options{Nodes: 3, Controllers: 1, Properties: map[string]string{"min.insync.replicas": "1"}}
+		c := oldDataCluster{startFar(t, nearTrip, o, kgo.ProducerBatchMaxBytes(recordBytes+1000))}
+		c.CreateTopic("t", nil, []int32{1, 2, 3})
+		c.CreateTopic("old", nil, slices.Repeat([][]int32{{1}}, partitions)...)
+		value := make([]byte, recordBytes)
+		var records []*kgo.Record
+		for i := range int32(count) {
+			records = append(records, &kgo.Record{Topic: "old", Partition: i % partitions, Value: value})
+		}
+		c.Must(c.Client.ProduceSync(c.Ctx, records...).FirstErr())
+		c.write(0, 4, 10, time.Second)
+		volume := faultdisk.Fault{ColdBytesPerSecond: 4 << 30, ColdLatency: 2 * time.Millisecond}
+		c.Must(c.SetDiskFault(rig.Disk{Node: 1, LogDir: 1}, volume))
+		c.write(0, 1, 10, 0)
+		took := c.besideLiveWrites(3*nearTrip, func() {
+			consumer := c.NewClient(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"old": fromStart(partitions)}))
+			defer consumer.Close()
+			for left := count; left > 0; {
+				fetches := consumer.PollFetches(c.Ctx)
+				c.Must(fetches.Err())
+				left -= fetches.NumRecords()
+			}
+		})
+		c.expectAtMost("the old records at 1 GB/s", took, count*recordBytes*time.Second/1e9)
+	})
 }

@@ -23,6 +23,8 @@ type Fault struct {
 	// ColdBytesPerSecond gives the disk a page cache that keeps pages only for CachedFor. The disk reads other pages at this
 	// rate, one request at a time.
 	ColdBytesPerSecond int
+	// ColdLatency is added to each of those reads, and does not delay the next one, as on a cloud volume.
+	ColdLatency time.Duration
 }
 
 type activeFault struct {
@@ -96,7 +98,7 @@ func (d *Disk) SetFault(f Fault) {
 		next = &activeFault{Fault: f, ended: make(chan struct{})}
 	}
 	if f.ColdBytesPerSecond > 0 {
-		next.cache = &pageCache{bytesPerSecond: f.ColdBytesPerSecond, readyAt: map[page]time.Time{}}
+		next.cache = &pageCache{bytesPerSecond: f.ColdBytesPerSecond, latency: f.ColdLatency, readyAt: map[page]time.Time{}}
 	}
 	if old := d.fault.Swap(next); old != nil {
 		close(old.ended)

@@ -7,7 +7,7 @@ import (
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
-// minReadTime is the time of the smallest read from a cold disk, which thus serves 500 reads per second.
+// minReadTime is the time of the smallest read from a cold disk. Without Fault.ColdLatency, it thus serves 500 reads per second.
 const minReadTime = 2 * time.Millisecond
 
 // CachedFor is the time for which a page of a cold disk stays cached, after it was written or has come from the disk.
@@ -16,6 +16,7 @@ const CachedFor = 5 * time.Second
 // pageCache models the page cache of a disk with Fault.ColdBytesPerSecond. It is empty at first.
 type pageCache struct {
 	bytesPerSecond int
+	latency        time.Duration
 
 	mu      sync.Mutex
 	readyAt map[page]time.Time // in the future while the page is in the disk's queue
@@ -46,8 +47,8 @@ func (c *pageCache) read(file string, off, n int64) (done time.Time) {
 				began = later(c.idleAt, time.Now())
 			}
 			transfer += vfs.BlockSize * time.Second / time.Duration(c.bytesPerSecond)
-			c.idleAt = began.Add(max(transfer, minReadTime))
-			c.readyAt[p] = c.idleAt
+			c.idleAt = began.Add(max(transfer, minReadTime-c.latency))
+			c.readyAt[p] = c.idleAt.Add(c.latency)
 		}
 		done = later(done, c.readyAt[p])
 	})
@@ -96,6 +97,14 @@ func (f *file) StartRead(off, n int64) {
 		return
 	}
 	f.f.StartRead(off, n)
+}
+
+func (f *file) Load(off, n int64) {
+	if f.cache() != nil {
+		f.awaitPages(off, n)
+		return
+	}
+	f.f.Load(off, n)
 }
 
 func (f *file) Cached(off, n int64) int64 {
