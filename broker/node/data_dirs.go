@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"math/rand/v2"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"syscall"
 	"time"
@@ -17,6 +16,7 @@ import (
 	"github.com/gregorbroker/gregor/broker/node/format"
 	"github.com/gregorbroker/gregor/broker/replica"
 	"github.com/gregorbroker/gregor/internal/fair"
+	"github.com/gregorbroker/gregor/internal/machine"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -119,7 +119,7 @@ const defaultOldPageBytes = 1 << 30
 func (n *Node) openLogs() (*logdir.Set, error) {
 	cfg, v, log := n.cfg, n.cfg.Values, n.log
 	n.tables = fair.NewTables()
-	slots := batch.NewSlots(runtime.GOMAXPROCS(0), cmp.Or(cfg.LargeBatchBytes, defaultLargeBatchBytes))
+	slots := batch.NewSlots(machine.Threads(), cmp.Or(cfg.LargeBatchBytes, defaultLargeBatchBytes))
 	return logdir.Open(logdir.Options{
 		FS: n.o.FS, Dirs: cfg.LogDirs, ClusterID: n.folders.meta.ClusterID, NodeID: cfg.ID,
 		OnFailure:           n.directoryFailed,

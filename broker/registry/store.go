@@ -9,7 +9,6 @@ package registry
 import (
 	"cmp"
 	"context"
-	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -19,6 +18,7 @@ import (
 	"github.com/gregorbroker/gregor/broker/coord"
 	"github.com/gregorbroker/gregor/broker/replica"
 	"github.com/gregorbroker/gregor/controller/image"
+	"github.com/gregorbroker/gregor/internal/machine"
 	"github.com/gregorbroker/gregor/internal/sleep"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -93,7 +93,7 @@ const (
 
 // New returns a Store that has read nothing.
 func New(o Options) *Store {
-	cores := max(1, runtime.GOMAXPROCS(0)/2)
+	cores := max(1, machine.Threads()/2)
 	s := &Store{o: o, leaders: coord.NewLeaders(o.Dial, o.Image), wake: make(chan struct{}, 1), unrecorded: make(chan struct{}, 1),
 		writer: writer{turn: make(slots, 1)}, parsing: make(slots, min(cores, 4)), checking: newTurns(cores)}
 	s.ctx, s.cancel = context.WithCancel(context.Background())

@@ -3,11 +3,11 @@ package replica
 import (
 	"errors"
 	"math"
-	"runtime"
 	"sync/atomic"
 	"time"
 
 	"github.com/gregorbroker/gregor/controller/image"
+	"github.com/gregorbroker/gregor/internal/machine"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -79,7 +79,8 @@ func (c *cleaner) runThread(i int32) {
 		}
 		c.SetLimits(cleanerLimits(v))
 		c.Throttle.SetRate(cleanerRate(v))
-		share.SpareRate = spareRequestRate(runtime.GOMAXPROCS(0) - int(threads))
+		share.SpareRate = spareRequestRate(machine.Cores() - float64(threads))
+		share.LimitFactor = machine.PauseFactor()
 		used := share
 		cleaned, ok := unlessHangs(c.disks, nil, func() bool { return !c.workers.stopping() && c.CleanOne(c.clock(), used) })
 		if !ok { // the cleaning may wait for a disk that hangs, and keeps its share
@@ -104,9 +105,9 @@ func (c *cleaner) cpuShare() *throttle.DutyCycle {
 
 // spareRequestRate returns the requests per second that rarely find all spare cores busy. Each further core also allows a
 // higher load of the others.
-func spareRequestRate(spareCores int) int64 {
-	n := int64(max(spareCores, 0))
-	return 200 * n * n
+func spareRequestRate(spareCores float64) int64 {
+	n := max(spareCores, 0)
+	return int64(200 * n * n)
 }
 
 func cleanerThreads(v *configs.Values) int32 { return max(v.Int(prop.LogCleanerThreads), 1) }

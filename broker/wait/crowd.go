@@ -1,9 +1,10 @@
 package wait
 
 import (
-	"runtime"
 	"sync/atomic"
 	"time"
+
+	"github.com/gregorbroker/gregor/internal/machine"
 )
 
 const (
@@ -23,7 +24,7 @@ type crowd struct {
 // fireCrowd fires the waiters in order, on at most half of the processors. It does not wait for them.
 func fireCrowd(waiters []*Waiter) {
 	c := &crowd{waiters: waiters}
-	workers := max(min(runtime.GOMAXPROCS(0)/2, len(waiters)/crowdMin), 1)
+	workers := max(min(machine.Threads()/2, len(waiters)/crowdMin), 1)
 	c.start(workers)
 	c.supervise(workers, 0)
 }

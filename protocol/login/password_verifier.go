@@ -5,10 +5,10 @@ import (
 	"crypto/hmac"
 	"crypto/rand"
 	"crypto/sha256"
-	"runtime"
 	"sync"
 	"time"
 
+	"github.com/gregorbroker/gregor/internal/machine"
 	"github.com/gregorbroker/gregor/internal/semaphore"
 	"github.com/gregorbroker/gregor/protocol/sasl"
 )
@@ -43,7 +43,7 @@ type candidate struct {
 }
 
 func newPasswordVerifier(users sasl.ScramUsers) *passwordVerifier {
-	cores := max(runtime.GOMAXPROCS(0)/4, 1)
+	cores := max(machine.Threads()/4, 1)
 	return &passwordVerifier{users: users, hashing: semaphore.New(int64(cores)), secret: []byte(rand.Text()),
 		verified: map[passwordDigest]bool{}}
 }

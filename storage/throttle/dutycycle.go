@@ -6,8 +6,8 @@ import "time"
 // time and then pauses, so that other work does not have to wait long. If the worker waits during its
 // work, for example for a sync, this time counts as work, unless the worker calls Waited.
 //
-// The worker does not pause if there is little other work. If it needs a long time to finish its work, its
-// pauses become shorter (HalvePauseAfter). Only one goroutine may use a DutyCycle.
+// If there is little other work, the worker pauses only for a CPU limit. If it needs a long time to finish its work,
+// its pauses become shorter (HalvePauseAfter, halveLimitAfter). Only one goroutine may use a DutyCycle.
 type DutyCycle struct {
 	// WorkTime is the time for which the worker works before it pauses. The pause is PauseFactor times as
 	// long as the work before it.
@@ -20,6 +20,9 @@ type DutyCycle struct {
 	OtherWork func() int64
 	// SpareRate is the other work per second for which the worker does not pause.
 	SpareRate int64
+	// LimitFactor is like PauseFactor, but applies without other work too: a worker that has used up the CPU limit of
+	// its process delays the work that arrives later. The longer of the two pauses counts.
+	LimitFactor float64
 	// Pause waits for the given time. It returns false if the worker must end.
 	Pause func(time.Duration) bool
 
@@ -33,6 +36,9 @@ type DutyCycle struct {
 const (
 	// maxPause is the longest pause. It matters if a slow disk has delayed the worker.
 	maxPause = time.Second
+	// halveLimitAfter is HalvePauseAfter for LimitFactor. It is long, because the first halving nearly uses up the
+	// limit, and so must not happen in ordinary work.
+	halveLimitAfter = 5 * time.Minute
 	// ratePeriod is the time over which the other work is measured, and for which the pauses outlast it.
 	ratePeriod = 50 * time.Millisecond
 )
@@ -56,7 +62,7 @@ func (s *DutyCycle) Step() bool {
 // Waited records that the worker has just waited for some time without using the CPU. If that was as long as a pause, it
 // replaces the next one.
 func (s *DutyCycle) Waited(d time.Duration) {
-	if s != nil && d >= s.WorkTime*time.Duration(s.PauseFactor) {
+	if s != nil && float64(d) >= float64(s.WorkTime)*max(float64(s.PauseFactor), s.LimitFactor) {
 		s.workingSince = time.Now()
 	}
 }
@@ -78,16 +84,22 @@ func (s *DutyCycle) due(now time.Time) time.Duration {
 	if worked < s.WorkTime {
 		return 0
 	}
-	if !s.delaysOthers(now) {
-		s.workingSince = now
-		return 0
-	}
-	rest := min(worked*time.Duration(s.PauseFactor), maxPause)
-	if s.HalvePauseAfter > 0 {
-		rest >>= now.Sub(s.busySince) / s.HalvePauseAfter
+	busy := now.Sub(s.busySince)
+	rest := pauseAfter(worked, s.LimitFactor, busy, halveLimitAfter)
+	if s.delaysOthers(now) {
+		rest = max(rest, pauseAfter(worked, float64(s.PauseFactor), busy, s.HalvePauseAfter))
 	}
 	if rest == 0 {
 		s.workingSince = now
+	}
+	return rest
+}
+
+// pauseAfter returns the pause after some work, for a worker that has been busy for some time.
+func pauseAfter(worked time.Duration, factor float64, busy, halveAfter time.Duration) time.Duration {
+	rest := min(time.Duration(float64(worked)*factor), maxPause)
+	if halveAfter > 0 {
+		rest >>= busy / halveAfter
 	}
 	return rest
 }

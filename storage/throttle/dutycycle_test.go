@@ -124,3 +124,24 @@ func TestDutyCycleShortensItsPauses(t *testing.T) {
 		}
 	})
 }
+
+// Under a CPU limit a worker pauses without other work too. Only a backlog of minutes shortens these pauses.
+func TestDutyCycleKeepsToACPULimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var rest time.Duration
+		s := &DutyCycle{WorkTime: time.Millisecond, PauseFactor: 3, HalvePauseAfter: 15 * time.Second, LimitFactor: 5.5,
+			OtherWork: func() int64 { return 0 }, Pause: func(d time.Duration) bool {
+				rest = d
+				time.Sleep(d)
+				return true
+			}}
+		for _, want := range []time.Duration{550 * time.Millisecond, 275 * time.Millisecond} {
+			for end := time.Now().Add(4 * time.Minute); time.Now().Before(end); s.Step() {
+				time.Sleep(100 * time.Millisecond)
+			}
+			if rest != want {
+				t.Errorf("a pause of %v after 100 ms of work, want %v", rest, want)
+			}
+		}
+	})
+}

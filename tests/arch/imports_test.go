@@ -40,6 +40,7 @@ var allowed = []struct {
 	{"broker/node", []string{"broker", "controller", "groupcoord", "sharegroup", "storage", "protocol"}, "a node connects a broker and a controller"},
 	{"broker", []string{"broker", "sharegroup", "groupcoord", "storage", "controller/image", "controller/authz", "controller/records", "protocol"}, "broker uses the controller's image only"},
 	{"internal/fair", []string{}, "it is a leaf"},
+	{"internal/machine", []string{}, "it is a leaf"},
 	{"internal", nil, "internal has only leaves"},
 	{"gregortest", []string{"broker/node"}, "gregortest has only the signatures of a cluster"},
 	{".", []string{"gregortest", "broker", "controller", "storage", "protocol"}, "the root package starts nodes"},
@@ -58,7 +59,7 @@ var allowed = []struct {
 }
 
 // leaves are packages that import only other leaves and protocol/ids. A package may import them, unless it may import nothing.
-var leaves = []string{"protocol/extensions", "internal/backoff", "internal/bubble", "internal/chans", "internal/fair", "internal/fallback", "internal/tokens", "internal/lazyregexp", "internal/neterr", "internal/parallel", "internal/semaphore", "internal/sleep", "internal/sortedmap", "internal/textfile"}
+var leaves = []string{"protocol/extensions", "internal/backoff", "internal/bubble", "internal/chans", "internal/fair", "internal/fallback", "internal/tokens", "internal/lazyregexp", "internal/machine", "internal/neterr", "internal/parallel", "internal/semaphore", "internal/sleep", "internal/sortedmap", "internal/textfile"}
 
 func TestImportsFollowTheArrows(t *testing.T) {
 	for _, s := range load(t) {

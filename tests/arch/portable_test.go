@@ -12,6 +12,7 @@ import (
 // slashNames lists the code that may import path, with the names that have slashes on every system.
 var slashNames = map[string]string{
 	"broker/node/config/variables":     "paths in the container image",
+	"internal/machine/cgroup.go":       "names of an fs.FS",
 	"storage/objects":                  "keys of objects",
 	"storage/vfs":                      "the file system in memory",
 	"tools/admin/config/units.go":      "names of properties",

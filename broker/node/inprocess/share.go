@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 
 	"github.com/gregorbroker/gregor/broker/node"
+	"github.com/gregorbroker/gregor/internal/machine"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
@@ -45,7 +46,7 @@ func Share(o *node.Options) error {
 
 // machineMemory returns the memory of the machine or the limit of the cgroup in bytes, math.MaxInt64 if neither is known.
 var machineMemory = sync.OnceValue(func() int64 {
-	memory, _ := node.MachineMemory() // a missing mount is no failure
+	memory, _ := machine.Memory() // a missing mount is no failure
 	return memory
 })
 

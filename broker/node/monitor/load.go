@@ -3,12 +3,12 @@ package monitor
 import (
 	"errors"
 	"os"
-	"runtime"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/gregorbroker/gregor/internal/fallback"
+	"github.com/gregorbroker/gregor/internal/machine"
 	"github.com/gregorbroker/gregor/protocol/conn"
 )
 
@@ -44,7 +44,7 @@ func measureBusyTimes(servers []*conn.Server) busyTimes {
 }
 
 // Idle returns Kafka's two measures of spare capacity. gregor has no pools of threads, so both compare the busy time
-// with the time of the processors that Go may use. They cover the same period as the quantiles of requests.
+// with the CPU time that the process may use. They cover the same period as the quantiles of requests.
 func Idle(servers ...*conn.Server) Source {
 	older := measureBusyTimes(servers)
 	newer := older
@@ -53,8 +53,8 @@ func Idle(servers ...*conn.Server) Source {
 		if now.at.Sub(newer.at) >= recentTime {
 			older, newer = newer, now
 		}
-		available := max(now.at.Sub(older.at), time.Millisecond) * time.Duration(runtime.GOMAXPROCS(0))
-		idle := func(busy time.Duration) float64 { return max(0, 1-float64(busy)/float64(available)) }
+		available := float64(max(now.at.Sub(older.at), time.Millisecond)) * machine.Cores()
+		idle := func(busy time.Duration) float64 { return max(0, 1-float64(busy)/available) }
 		p.Gauge("kafka.network", "SocketServer", "NetworkProcessorAvgIdlePercent", idle(now.cpu-older.cpu))
 		p.Gauge("kafka.server", "KafkaRequestHandlerPool", "RequestHandlerAvgIdlePercent", idle(now.handlers-older.handlers))
 	}

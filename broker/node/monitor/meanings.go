@@ -92,7 +92,7 @@ var meanings = map[string]string{
 
 	"kafka_server_socket_server_metrics_connection_count":                "Open connections of a listener.",
 	"kafka_server_socket_server_metrics_connection_creation_total":       "Connections that a listener has accepted.",
-	"kafka_network_socketserver_networkprocessoravgidle_percent":         "Share of the time of its processors (GOMAXPROCS) that the process has not used, from 0 to 1.",
+	"kafka_network_socketserver_networkprocessoravgidle_percent":         "Share of its cores (GOMAXPROCS, or a lower CPU limit) that the process has not used, from 0 to 1.",
 	"kafka_server_kafkarequesthandlerpool_requesthandleravgidle_percent": "Share of the time of its processors in which the node did not work on requests, from 0 to 1. Waits for a disk count as work.",
 	"kafka_server_kafkaserver_linux_disk_read_bytes":                     "Bytes that the process has read from storage devices, not from the page cache. Only on Linux.",
 	"kafka_server_kafkaserver_linux_disk_write_bytes":                    "Bytes that the process has written for storage devices. Only on Linux.",

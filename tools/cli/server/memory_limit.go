@@ -2,13 +2,12 @@ package server
 
 import (
 	"math"
-	"runtime"
 	"runtime/debug"
 
 	"go.uber.org/zap"
 
-	"github.com/gregorbroker/gregor/broker/node"
 	"github.com/gregorbroker/gregor/broker/node/config"
+	"github.com/gregorbroker/gregor/internal/machine"
 )
 
 // goSharePercent is the part of the node's memory that Go's runtime may use. The rest is for the program's code,
@@ -18,7 +17,7 @@ const goSharePercent = 60
 // fitIntoMemory sizes the node's buffers and Go's memory limit for the memory that the process may use. Go's
 // runtime reads the CPU limit of the cgroup by itself.
 func fitIntoMemory(cfg *config.Node, log *zap.Logger) error {
-	memory, unmounted := node.MachineMemory()
+	memory, unmounted := machine.Memory()
 	if unmounted != nil {
 		log.Info("Cannot read the memory limit of the cgroup; if it has one, set GOMEMLIMIT to 60 % of it",
 			zap.Error(unmounted))
@@ -33,7 +32,7 @@ func fitIntoMemory(cfg *config.Node, log *zap.Logger) error {
 	}
 	lowered, err := cfg.FitInto(memory)
 	if len(lowered) > 0 {
-		log.Info("Buffers are sized for the available memory", zap.Int64("memoryMiB", memory>>20), zap.Int("cpus", runtime.GOMAXPROCS(0)), zap.Strings("lowered", lowered))
+		log.Info("Buffers are sized for the available memory", zap.Int64("memoryMiB", memory>>20), zap.Int("cpus", machine.Threads()), zap.Strings("lowered", lowered))
 	}
 	return err
 }

@@ -1,4 +1,4 @@
-package node
+package machine
 
 import (
 	"errors"
@@ -12,10 +12,10 @@ import (
 	"github.com/gregorbroker/gregor/internal/fallback"
 )
 
-// MachineMemory returns the memory of the machine or the limit of the process's cgroup, whichever is less, in bytes. It
+// Memory returns the memory of the machine or the limit of the process's cgroup, whichever is less, in bytes. It
 // returns math.MaxInt64 if neither is known. The result `unmounted` says that the files of the cgroup do not exist, as
 // is usual in a chroot. Other errors are recorded as fallbacks, unless GOMEMLIMIT gives the size.
-func MachineMemory() (bytes int64, unmounted error) {
+func Memory() (bytes int64, unmounted error) {
 	memory := uint64(math.MaxInt64)
 	if n, err := memlimit.FromSystem(); err == nil {
 		memory = min(memory, n)

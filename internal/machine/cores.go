@@ -1,0 +1,31 @@
+// Package machine describes the cores and the memory that this process may use. Every default that depends on them
+// asks here.
+//
+// In a container, the threads of Go's runtime say little about the cores: with a CPU limit of 300 millicores it still
+// runs two. When they have used up the limit, the kernel stops the whole process for the rest of a period of 100 ms.
+package machine
+
+import (
+	"os"
+	"runtime"
+	"sync"
+)
+
+// Threads returns how many goroutines run at the same time (GOMAXPROCS). It is the measure for short work that a
+// request waits for.
+func Threads() int { return runtime.GOMAXPROCS(0) }
+
+// Cores returns the CPU time that the process may use, in seconds per second. It reads files, because the limit of a
+// running container can change.
+func Cores() float64 { return min(float64(Threads()), cpuLimit()) }
+
+// PauseFactor returns how many times as long as it has worked a goroutine must pause, so that it leaves half of the
+// CPU limit to requests. It is 0 without a limit, and with a limit of two cores or more. Like Cores, it reads files.
+func PauseFactor() float64 { return pauseFactor(cpuLimit()) }
+
+func pauseFactor(limit float64) float64 { return max(2/limit-1, 0) }
+
+// cpuLimit returns the CPU limit of the process in cores, or +Inf.
+func cpuLimit() float64 { return ownCgroup().cpuLimit() }
+
+var ownCgroup = sync.OnceValue(func() cgroup { return findCgroup(os.DirFS("/")) })
