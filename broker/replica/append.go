@@ -64,14 +64,14 @@ func (p *Partition) Append(batches []byte, o AppendOptions, done func(AppendResu
 	p.announce(&g, false)
 }
 
-// prepareAndLock is lockForAppend for a batch that may need a codec. Codecs are slow, and wait for a slot. With the
-// lock, followers and other applications would wait behind each connection of this client.
+// prepareAndLock is lockForAppend for a batch that may come from a client. Its check reads every record, and a codec
+// waits for a slot. With the lock, followers and other applications would wait behind each connection of this client.
 //
 // Normally the batch is prepared first, so that the lock is taken once. After a refusal, such as for too few replicas,
 // clients repeat their batches. The order is then reversed, so that these batches are not decompressed.
 func (o *AppendOptions) prepareAndLock(p *Partition, batches []byte) (*partlog.Log, ids.LeaderAndEpoch, error) {
 	log, wasRefusing := p.log.Load(), p.refusing.Load()
-	prepares := !wasRefusing && p.refusal() == nil && o.needsPrepare(p, log, batches)
+	prepares := !wasRefusing && p.refusal() == nil && o.needsPrepare(p, log)
 	for {
 		if prepares {
 			log.Checker().Prepare(batches, p.m.opts.Clock(), &o.Sender)
@@ -80,7 +80,7 @@ func (o *AppendOptions) prepareAndLock(p *Partition, batches []byte) (*partlog.L
 		if refuses := err != nil; refuses != wasRefusing {
 			p.refusing.Store(refuses)
 		}
-		if err != nil || !o.needsPrepare(p, locked, batches) {
+		if err != nil || !o.needsPrepare(p, locked) {
 			return locked, leader, err
 		}
 		p.mu.Unlock()
@@ -88,10 +88,10 @@ func (o *AppendOptions) prepareAndLock(p *Partition, batches []byte) (*partlog.L
 	}
 }
 
-// needsPrepare reports whether the append would run a codec for a client. The log is nil until it is opened.
-func (o *AppendOptions) needsPrepare(p *Partition, log *partlog.Log, batches []byte) bool {
-	usesCodec := o.Origin == partlog.Client && log != nil && log.Checker().NeedsPrepare(batches, &o.Sender)
-	return usesCodec && p.topic.source.get() == "" && !o.awaitsConfirmation(log)
+// needsPrepare reports whether the append would check a client's batch. The log is nil until it is opened.
+func (o *AppendOptions) needsPrepare(p *Partition, log *partlog.Log) bool {
+	isUnchecked := o.Origin == partlog.Client && log != nil && log.Checker().NeedsPrepare(&o.Sender)
+	return isUnchecked && p.topic.source.get() == "" && !o.awaitsConfirmation(log)
 }
 
 // awaitsConfirmation reports whether the append will probably end with ErrUnconfirmed, before it reads the records.

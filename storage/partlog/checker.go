@@ -20,15 +20,12 @@ type checkedBatch struct {
 	recordErrors []RecordError
 }
 
-// NeedsPrepare reports whether the append of a client's batch would decompress or compress it.
-func (c Checker) NeedsPrepare(buf []byte, from *Sender) bool {
-	v, _, err := batch.Next(buf)
-	compresses := c.cfg.Recompress && c.cfg.Codec != batch.None
-	return err == nil && from.prepared.cfg != c.cfg && (v.Codec() != batch.None || compresses)
-}
+// NeedsPrepare reports whether the append of a client's batch would have to check it.
+func (c Checker) NeedsPrepare(from *Sender) bool { return from.prepared.cfg != c.cfg }
 
-// Prepare checks and recompresses a client's batch. It waits for a slot, so the caller must hold no lock. It stores
-// the result in `from`, which the caller passes to AppendAsLeader with the same batch. It does not change buf.
+// Prepare checks and recompresses a client's batch. A codec waits for a slot, so the caller must hold no lock. It
+// stores the result in `from`, which the caller passes to AppendAsLeader with the same batch.
+// It does not change buf.
 func (c Checker) Prepare(buf []byte, now int64, from *Sender) {
 	vd := validator{env: c.log.env, cfg: c.cfg, origin: Client, now: now, seen: from.Inspection,
 		scanner: c.log.env.Slots.Scanner(from.Owner)}
