@@ -96,6 +96,7 @@ type fetchCall struct {
 	session  *fetchsession.Fetch
 	reads    []read                 // reads[i] belongs to session.Partitions[i]
 	unused   []partitionRead        // allocated for the next partitions that exist
+	buffers  *fetchBuffers          // nil for a consumer
 	max      int                    // maximum bytes of records in the reply; if it is negative, every partition gets an error
 	min      int                    // bytes to wait for
 	follower *replica.FollowerFetch // nil for a consumer
@@ -155,8 +156,11 @@ func (h *fetch) handle(c *conn.Call, req *kmsg.FetchRequest) {
 	c.DropBody()
 	f := &fetchCall{h: h, c: c, req: req, version: req.Version, access: h.access.of(c)}
 	isBroker := replicaID(req) >= 0 && f.access.cluster(opClusterAction)
+	if isBroker {
+		f.buffers = followerBuffers.Get().(*fetchBuffers)
+	}
 	var err error
-	if f.session, err = h.sessions.Open(sessionRequest(req, c.Owner(), isBroker)); err != nil {
+	if f.session, err = h.sessions.Open(f.sessionRequest(isBroker)); err != nil {
 		resp := req.ResponseKind().(*kmsg.FetchResponse)
 		resp.ErrorCode = Code(err)
 		c.Reply(resp)
@@ -177,7 +181,7 @@ func (h *fetch) handle(c *conn.Call, req *kmsg.FetchRequest) {
 		h.followers.seen(f.follower.ID, c.Conn)
 		f.deadline = c.Received.Add(h.replicas.FollowerWait(f.deadline.Sub(c.Received)))
 		c.Exempt = true
-		f.wakes = new(replica.Wakes)
+		f.wakes = followerWakes.Get().(*replica.Wakes)
 	} else {
 		f.repairs = isForRepair(c, &f.access)
 		f.max = min(f.max, h.quotas.FetchMax(c))
@@ -191,12 +195,17 @@ func (h *fetch) handle(c *conn.Call, req *kmsg.FetchRequest) {
 	}
 	if wakes != nil {
 		wakes.Run()
+		followerWakes.Put(wakes) // later reads of this request record no progress, and so do not use it
 	}
 }
 
 // prepareReads creates an empty result for each partition of the session. The parameter `again` is true after a wait.
 func (f *fetchCall) prepareReads(again bool) {
-	f.reads = make([]read, len(f.session.Partitions))
+	if n := len(f.session.Partitions); f.buffers != nil {
+		f.reads, f.unused = reuse(&f.buffers.reads, n), reuse(&f.buffers.found, min(n, maxBufferedPartitions))
+	} else {
+		f.reads = make([]read, n)
+	}
 	for i := range f.reads {
 		p := &f.session.Partitions[i]
 		f.reads[i] = read{partitionRead: &nothingRead, topic: p.Topic, known: again && p.WasReadable}
@@ -212,9 +221,10 @@ func replicaID(req *kmsg.FetchRequest) int32 {
 	return req.ReplicaID
 }
 
-func sessionRequest(req *kmsg.FetchRequest, owner *fair.Owner, isBroker bool) *fetchsession.Request {
+func (f *fetchCall) sessionRequest(isBroker bool) *fetchsession.Request {
+	req := f.req
 	r := &fetchsession.Request{ID: req.SessionID, Epoch: req.SessionEpoch, UsesIDs: req.Version >= 13, Privileged: isBroker}
-	r.Owner = owner.Application()
+	r.Owner = f.c.Owner().Application()
 	if req.Version < 7 {
 		r.ID, r.Epoch = 0, -1
 	}
@@ -222,7 +232,12 @@ func sessionRequest(req *kmsg.FetchRequest, owner *fair.Owner, isBroker bool) *f
 	for i := range req.Topics {
 		n += len(req.Topics[i].Partitions)
 	}
-	r.Partitions = make([]fetchsession.Partition, 0, n)
+	if b := f.buffers; b != nil {
+		r.Partitions = reuse(&b.requested, n)[:0]
+		r.Allocate = func(n int) []fetchsession.Partition { return reuse(&b.changed, n) }
+	} else {
+		r.Partitions = make([]fetchsession.Partition, 0, n)
+	}
 	for i := range req.Topics {
 		t := &req.Topics[i]
 		for j := range t.Partitions {

@@ -32,4 +32,9 @@ func (f *fetchCall) releaseWait() {
 }
 
 // dropPartitions frees the memory of a finished request, to which the lists of idle partitions still refer.
-func (f *fetchCall) dropPartitions() { f.reads, f.unused, f.session = nil, nil, nil }
+func (f *fetchCall) dropPartitions() {
+	if f.buffers != nil {
+		f.buffers.release()
+	}
+	f.reads, f.unused, f.session, f.buffers = nil, nil, nil, nil
+}

@@ -113,7 +113,12 @@ func (f *fetchCall) sessionResults() []fetchsession.Result {
 	if !f.session.NeedsResults() {
 		return nil
 	}
-	results := make([]fetchsession.Result, len(f.reads))
+	var results []fetchsession.Result
+	if f.buffers != nil {
+		results = reuse(&f.buffers.results, len(f.reads))
+	} else {
+		results = make([]fetchsession.Result, len(f.reads))
+	}
 	for i := range f.reads {
 		r := &f.reads[i]
 		// After a wait for metadata, the progress of a follower was not recorded. So More is set, and the next fetch
@@ -192,14 +197,18 @@ const (
 // form a group.
 func (e *fetchEncoder) topics() {
 	parts := e.f.session.Partitions
-	count, size := 0, 0
+	count, size, regions := 0, 0, 0
 	for i := e.next(0); i < len(parts); i = e.groupEnd(i) {
 		count++
 		size += topicSize + len(parts[i].Name)
 	}
 	for i := e.next(0); i < len(parts); i = e.next(i + 1) {
 		size += partitionSize
+		if e.f.reads[i].res.Slice.Len > 0 {
+			regions++
+		}
 	}
+	e.regions = slices.Grow(e.regions, regions)
 	e.dst = wire.AppendCount(slices.Grow(e.dst, size), count, e.flexible)
 	for i := e.next(0); i < len(parts); {
 		end, n := e.groupEnd(i), 0

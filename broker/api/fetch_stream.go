@@ -60,6 +60,7 @@ func (f *fetchCall) continueStream() {
 		ended := !now.Before(f.streamEnd())
 		if f.last.Load() || ended && !s.answeredAt.IsZero() {
 			f.c.NoReply() // the partitions remain due, so the next request reads them
+			f.dropPartitions()
 			return
 		}
 		room, notBefore := f.session.Room(s.windowBytes)

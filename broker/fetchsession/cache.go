@@ -99,6 +99,8 @@ type Request struct {
 	Partitions []Partition
 	Forgotten  []Key
 	Flow       *extensions.Flow // nil unless a follower asks for a stream
+	// Allocate returns the memory for Fetch.Partitions, and may overwrite its last result. nil = make.
+	Allocate func(n int) []Partition
 }
 
 // Open applies a request to its session and returns the partitions to read. The error is

@@ -57,7 +57,11 @@ func nextEpoch(e int32) int32 {
 
 // setPartitions stores the given partitions in f.live, and copies of them in f.Partitions.
 func (f *Fetch) setPartitions(live []*entry) {
-	f.live, f.Partitions = live, make([]Partition, len(live))
+	if f.live = live; f.req.Allocate != nil {
+		f.Partitions = f.req.Allocate(len(live))
+	} else {
+		f.Partitions = make([]Partition, len(live))
+	}
 	for i, p := range live {
 		f.Partitions[i] = p.Partition
 		f.Partitions[i].WasReadable = p.sentHighWatermark != ids.NoOffset

@@ -283,12 +283,13 @@ func (w *Wakes) Waiting() bool {
 	return false
 }
 
-// Run wakes the waiting fetches. One fetch of each partition is answered on this goroutine.
+// Run wakes the waiting fetches. One fetch of each partition is answered on this goroutine. Afterwards w is empty.
 func (w *Wakes) Run() {
 	for i := range w.list {
 		w.list[i].p.announce(&w.list[i].g, true)
 	}
-	w.list = nil
+	clear(w.list)
+	w.list = w.list[:0]
 }
 
 // completedAppends are appends whose result is known.

@@ -267,11 +267,12 @@ func (f *fetcher) pruneForgotten() {
 // addNamed adds partitions to the request, grouped by topic.
 func (f *fetcher) addNamed(req *kmsg.FetchRequest, named []*fetchedPartition) {
 	most := f.m.broker.Load().Int(prop.ReplicaFetchMaxBytes)
-	for _, fp := range named {
+	free := make([]kmsg.FetchRequestTopicPartition, len(named)) // the topics take their partitions from it in turn
+	for i, fp := range named {
 		f.inSession[fp.key] = fp
 		if n := len(req.Topics); n == 0 || req.Topics[n-1].TopicID != fp.key.topic {
 			t := kmsg.NewFetchRequestTopic()
-			t.TopicID, t.Topic = fp.key.topic, fp.p.topic.name
+			t.TopicID, t.Topic, t.Partitions = fp.key.topic, fp.p.topic.name, free[i:i]
 			req.Topics = append(req.Topics, t)
 		}
 		p := kmsg.NewFetchRequestTopicPartition()

@@ -72,12 +72,16 @@ func (l *Log) AppendAsLeader(batches []byte, epoch ids.LeaderEpoch, origin Origi
 	if err := l.checkSegmentSize(v, cfg); err != nil {
 		return info, err
 	}
+	err = l.store(v, append(l.noHeaders(), h), &info, cfg, now, &pb)
+	return info, err
+}
+
+// noHeaders returns an empty list, to which one header can be added without an allocation. The caller holds wmu.
+func (l *Log) noHeaders() []segment.Header {
 	if l.one == nil {
 		l.one = new([1]segment.Header)
 	}
-	l.one[0] = h
-	err = l.store(v, l.one[:], &info, cfg, now, &pb)
-	return info, err
+	return l.one[:0]
 }
 
 // endForWriter returns the end offset. The caller holds wmu, so that the offset cannot change.
@@ -135,7 +139,7 @@ func (l *Log) AppendAsFollower(batches []byte, epoch ids.LeaderEpoch) (AppendInf
 	l.wmu.Lock()
 	defer l.wmu.Unlock()
 	next := l.endForWriter()
-	var hs []segment.Header
+	hs := l.noHeaders()
 	size := 0
 	var decoder segment.Decoder
 	for size < len(batches) {
