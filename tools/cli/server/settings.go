@@ -93,7 +93,7 @@ func checkNode(cfg *config.Node, log *zap.Logger) error {
 	for _, w := range cfg.MissingValues() { // first, because they may cause the errors
 		log.Warn(w)
 	}
-	return errors.Join(node.CheckStore(cfg), fitIntoMemory(cfg, log))
+	return errors.Join(node.CheckStore(cfg), fitIntoMachine(cfg, log))
 }
 
 // load checks the properties. Each line of its error names the variables that have set the properties in that line.
