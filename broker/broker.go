@@ -63,6 +63,7 @@ type Options struct {
 	ExpandPasswords func(props map[string]string) (map[string]string, error)
 	CheckConfig     func(*configs.Values) error
 	SessionBytes    int64 // limits the memory of fetch sessions; 0 = only their number is limited
+	Fetchers        int   // as in replica.Options
 	// Tables count what clients create. The logs already use the table of producers.
 	Tables      fair.Tables
 	TableLimits fair.Limits // apply unless gregor.client.state.max.bytes is set
@@ -132,7 +133,7 @@ func New(o Options) (*Broker, error) {
 	b.image.Store(image.Empty())
 	b.applied.Store(b.Image())
 	b.replicas = replica.New(replica.Options{Node: o.ID, FS: o.FS, Logs: o.Logs, Clock: b.nowMs, Monotonic: monotonicMs,
-		Broker: b.config.Now(), DefaultRetention: o.DefaultRetention,
+		Broker: b.config.Now(), DefaultRetention: o.DefaultRetention, Fetchers: o.Fetchers,
 		Controller: o.Links.Reports, BrokerEpoch: b.epoch, DialBroker: b.dialBroker, Requests: o.Requests, Logger: o.Logger.Named(ReplicasLogger)})
 	if err := b.openRemoteStorage(); err != nil {
 		return nil, err

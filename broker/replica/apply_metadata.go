@@ -23,6 +23,7 @@ func (m *Manager) Apply(d *image.Delta, img *image.Image) {
 	m.departures.addLastCopies(d, img)
 	m.departures.collectEvidence(d)
 	m.image.Store(img)
+	m.fetchers.resize()
 	defer m.track(func(t *authority.Tracker, _ int64) { t.MetadataApplied(img.Provenance.Last.Offset) })
 	if t := d.Topics(); t != nil {
 		local := t.Local(m.opts.Node)
@@ -69,9 +70,8 @@ func (m *Manager) Apply(d *image.Delta, img *image.Image) {
 // SetBroker applies a changed broker configuration, which also contains the defaults of
 // topics.
 func (m *Manager) SetBroker(v *configs.Values) {
-	if was := m.broker.Swap(v); was.Int(prop.NumReplicaFetchers) != v.Int(prop.NumReplicaFetchers) {
-		m.eachStep(nil, m.fetchers.assigned)
-	}
+	m.broker.Store(v)
+	m.fetchers.resize()
 	close(*m.broker.changed.Swap(new(make(chan struct{}))))
 	m.quotas.configure(v)
 	m.opts.Logs.SetProducerExpiration(int64(v.Int(prop.ProducerIDExpirationMs)))

@@ -12,6 +12,8 @@
 //	                   refuse late batches and markers of transactions
 //	flush.go           the flushes that flush.messages asks for, on leaders and followers
 //	fetcher_manager.go chooses the fetcher of each follower partition
+//	fetcher_count.go, fetcher_load.go
+//	                   how many fetchers a leader gets, and how busy they are
 //	fetch_loop.go      sends the requests of a fetcher to one leader
 //	fetch_stream.go, fetch_link.go
 //	                   let the leader send ahead if the link is long

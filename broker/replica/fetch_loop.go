@@ -25,6 +25,7 @@ type fetchLoop struct {
 	wake         chan struct{} // capacity 1
 	link         linkEstimate
 	outage       outage
+	load         fetcherLoad
 	sentAt       int64 // when the latest request or attempt to connect began, in ms
 	catchUpLimit int   // bytes of the next response of a catch-up fetcher
 
@@ -34,6 +35,7 @@ type fetchLoop struct {
 
 func newFetchLoop(m *Manager, leader ids.NodeID) *fetchLoop {
 	l := &fetchLoop{fetcher: newFetcher(m, leader), wake: make(chan struct{}, 1), catchUpLimit: minCatchUpBytes}
+	l.load.begin(m.opts.Tasks.Now())
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	return l
 }
@@ -107,6 +109,7 @@ func (l *fetchLoop) run() {
 
 // prepare is like nextRequest, and also starts the work that runs beside the requests.
 func (l *fetchLoop) prepare() (*kmsg.FetchRequest, time.Duration) {
+	defer l.workedSince(l.m.opts.Tasks.Now())
 	req, wait := l.nextRequest(l.m.opts.Monotonic())
 	if req != nil && l.link.unmeasured {
 		req.MaxWaitMillis, l.link.unmeasured = 0, false
@@ -184,6 +187,10 @@ func (l *fetchLoop) exchange(req *kmsg.FetchRequest) error {
 		_, bytes := measure(fetched)
 		l.catchUpLimit = nextCatchUpLimit(l.catchUpLimit, bytes, x.TransferTime())
 	}
+	if transferred, ok := peer.(*conn.Exchange); ok {
+		l.load.add(transferred.TransferTime())
+	}
+	defer l.workedSince(l.m.opts.Tasks.Now())
 	l.observe(fetched)
 	if err := l.handle(fetched); err != nil {
 		l.m.log.Debug("The leader refused the fetch session; starting a new one", zap.Int32("leader", int32(l.leader)), zap.Error(err))

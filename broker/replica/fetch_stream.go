@@ -171,6 +171,7 @@ func (l *fetchLoop) streamStep(s *conn.Stream, req *kmsg.FetchRequest, handled i
 func (l *fetchLoop) receive(s *conn.Stream, wake <-chan struct{}) error {
 	resp, later, err := s.Receive(wake)
 	if fetched, ok := resp.(*kmsg.FetchResponse); ok && err == nil {
+		defer l.workedSince(l.m.opts.Tasks.Now())
 		l.outage.end(l.m)
 		l.observe(fetched)
 		l.handleStreamed(fetched, l.stream.requests-later)

@@ -2,8 +2,8 @@ package replica
 
 import (
 	"context"
-	"hash/fnv"
 	"sync"
+	"sync/atomic"
 
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -19,7 +19,7 @@ type Peer interface {
 	Close() error
 }
 
-// fetcherID identifies a fetcher. The partitions of each leader are divided among num.replica.fetchers
+// fetcherID identifies a fetcher. The partitions of each leader are divided among fetchersPerLeader
 // fetchers for each disk, so that a disk that hangs stops only its own partitions. Topics with flush.messages have their own
 // fetchers, so that other topics do not wait for their flushes. After a change of that setting, a partition may keep its fetcher.
 type fetcherID struct {
@@ -33,7 +33,8 @@ type fetcherID struct {
 // fetcherManager assigns follower partitions to fetchers. Each fetcher has one goroutine
 // and one connection, and ends when it has no partitions.
 type fetcherManager struct {
-	m *Manager
+	m         *Manager
+	perLeader atomic.Uint32 // see resize
 
 	mu          sync.Mutex // guards the fields below; locked before fetcher.mu
 	loops       map[fetcherID]*fetchLoop
@@ -42,7 +43,9 @@ type fetcherManager struct {
 }
 
 func newFetcherManager(m *Manager) *fetcherManager {
-	return &fetcherManager{m: m, loops: map[fetcherID]*fetchLoop{}, assignments: map[*Partition]fetcherID{}}
+	s := &fetcherManager{m: m, loops: map[fetcherID]*fetchLoop{}, assignments: map[*Partition]fetcherID{}}
+	s.perLeader.Store(fetchersPerLeader(m.broker.Load(), 0, 0, 0))
+	return s
 }
 
 // assigned() updates the fetchers after the role of p has changed. It starts or stops the fetching of
@@ -53,7 +56,8 @@ func (s *fetcherManager) assigned(p *Partition) {
 	if s.m.opts.DialBroker == nil {
 		return
 	}
-	next := fetcherID{leader: r.leader, n: s.fetcherIndex(p), flush: p.topic.settings().flushKind()}
+	n := fetcherIndex(p.topic.name, p.index, s.perLeader.Load())
+	next := fetcherID{leader: r.leader, n: n, flush: p.topic.settings().flushKind()}
 	if follows && s.m.disks.separated() {
 		next.disk = p.disk()
 	}
@@ -150,14 +154,6 @@ func (s *fetcherManager) leaderIsSilent(p *Partition) bool {
 	}
 	limit := int64(s.m.broker.Load().Int(prop.ReplicaFetchWaitMaxMs)) + s.m.heartbeats.view.Load().Silence
 	return !l.connected() || s.m.opts.Monotonic()-l.heardAt.Load() > limit
-}
-
-// fetcherIndex returns the index of p's fetcher. The partitions of one leader are distributed over
-// num.replica.fetchers fetchers.
-func (s *fetcherManager) fetcherIndex(p *Partition) uint32 {
-	h := fnv.New32a()
-	h.Write([]byte(p.topic.name))
-	return (h.Sum32() + uint32(p.index)) % uint32(max(s.m.broker.Load().Int(prop.NumReplicaFetchers), 1))
 }
 
 // close stops all fetchers. Manager.stopped waits for their end.

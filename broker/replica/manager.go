@@ -39,6 +39,8 @@ type Options struct {
 	BrokerEpoch func() int64
 	// DialBroker connects to another broker. If DialBroker is nil, this broker copies no partitions.
 	DialBroker func(context.Context, ids.NodeID) (Peer, error)
+	// Fetchers is the number of fetchers that suits the machine, for all leaders together. Each gets at least one.
+	Fetchers int
 	// Requests returns the number of client requests so far. The log cleaner pauses between its steps only
 	// while this number grows quickly. If Requests is nil, the log cleaner always pauses.
 	Requests func() int64

@@ -105,7 +105,7 @@ var logKeys = []row{
 	{"num.partitions", Int, "1", atLeast(1), Medium, ReadOnly, acts,
 		"Partitions of topics created without a number, and of automatically created topics."},
 	{"num.recovery.threads.per.data.dir", Int, "2", atLeast(1), High, ClusterWide, 0,
-		"Number of logs of a directory that are opened, recovered and closed at a time; gregor uses as many as the machine has processors."},
+		"Number of logs of a directory that are opened, recovered and closed at a time; gregor uses 32 for all directories together."},
 	{"unclean.leader.election.enable", Boolean, "false", nil, High, ClusterWide, acts,
 		"Let a replica that is not in sync become leader when no other is left, at the price of lost records."},
 	{"unclean.leader.election.interval.ms", Long, "300000", atLeast(1), Medium, ReadOnly, internal | acts,

@@ -42,7 +42,8 @@ var serviceKeys = []row{
 	{"num.replica.alter.log.dirs.threads", Int, null, nil, High, ReadOnly, 0,
 		"Number of threads that move replicas between log directories; gregor always uses one."},
 	{"num.replica.fetchers", Int, "1", atLeast(1), High, ClusterWide, acts,
-		"Number of fetch connections to each other broker, for each log directory."},
+		"Number of fetch connections to each other broker, for each log directory. " +
+			"If it is not set, all brokers and directories together get one for every two cores, and each at least one."},
 	{"producer.purgatory.purge.interval.requests", Int, "1000", nil, Medium, ReadOnly, 0,
 		"Clean-up interval, in requests, of Kafka's parked Produce requests; gregor needs no clean-up of parked requests."},
 	{"quota.window.num", Int, "11", atLeast(1), Low, ReadOnly, acts,

@@ -192,6 +192,25 @@ func TestReplicationOutlivesEveryNode(t *testing.T) {
 	})
 }
 
+// Partitions move to other fetchers while producers continue. No acknowledged record is lost, and in the end all
+// replicas are identical.
+func TestNumberOfFetchersChangesUnderLoad(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		nodes, adm := rig.ThreeNodes(t, nil)
+		tr := produceTo(t, nodes)
+		for _, n := range []string{"2", "4", "8", "5", "3"} {
+			tr.goesOn(t)
+			change := []kadm.AlterConfig{{Name: "num.replica.fetchers", Value: &n}}
+			results, err := adm.AlterBrokerConfigs(rig.Context(t), change)
+			if err != nil || results[0].Err != nil {
+				t.Fatal(err, results)
+			}
+		}
+		tr.goesOn(t)
+		tr.judge(t, nodes)
+	})
+}
+
 // While a partition has fewer in-sync replicas than min.insync.replicas, the broker refuses records
 // with acks=all.
 func TestTooFewReplicasInSync(t *testing.T) {

@@ -16,6 +16,9 @@ import (
 // logsTimeout limits the wait for logs whose disk is slow.
 const logsTimeout = 2 * time.Second
 
+const busiestFetcherHelp = "Share of its recent time in which the busiest fetcher of this broker has received and " +
+	"stored records, from 0 to 1. The leader needs about as long, so a fetcher is near its limit from 0.4 on."
+
 // Replicas returns the metrics of partitions and logs. It does not open logs.
 func Replicas(m *replica.Manager) Source {
 	return func(p *Page) {
@@ -42,6 +45,7 @@ func Replicas(m *replica.Manager) Source {
 		delays(p, m)
 		c := m.Replication()
 		p.Own("gregor_replica_failing_fetchers", "Fetchers of this broker that cannot reach their leader.", float64(c.FailingFetchers.Load()))
+		p.Own("gregor_replica_busiest_fetcher_ratio", busiestFetcherHelp, m.BusiestFetcher())
 		p.Counter("kafka.server", "ReplicaManager", "IsrShrinksPerSec", float64(c.ISRShrinks.Load()))
 		p.Counter("kafka.server", "ReplicaManager", "IsrExpandsPerSec", float64(c.ISRExpands.Load()))
 		p.Counter("kafka.server", "ReplicaManager", "FailedIsrUpdatesPerSec", float64(c.ISRFailures.Load()))

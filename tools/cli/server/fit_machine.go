@@ -28,6 +28,7 @@ func fitIntoMachine(cfg *config.Node, log *zap.Logger) error {
 		debug.SetMemoryLimit(memory / 100 * goSharePercent)
 	}
 	cores, threads := machine.Cores(), machine.Threads()
+	cfg.FitCores(cores, memory)
 	if headroom := raiseHeapGoal(threads, memory); headroom > 0 || cores < float64(threads) {
 		log.Info("The node is sized for the available cores", zap.Float64("cores", cores), zap.Int("threads", threads),
 			zap.Int("heap_headroom_mib", headroom>>20))

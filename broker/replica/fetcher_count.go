@@ -1,0 +1,44 @@
+package replica
+
+import (
+	"hash/fnv"
+
+	"go.uber.org/zap"
+
+	"github.com/gregorbroker/gregor/protocol/configs"
+	"github.com/gregorbroker/gregor/protocol/configs/prop"
+)
+
+// fetchersPerLeader returns the number of fetchers for each leader and disk. Unless num.replica.fetchers is set, the
+// other brokers and the disks share the machine's fetchers. So a large cluster has one connection for each.
+func fetchersPerLeader(v *configs.Values, ofMachine, brokers, disks int) uint32 {
+	if v.IsSet(prop.NumReplicaFetchers) {
+		return uint32(max(v.Int(prop.NumReplicaFetchers), 1))
+	}
+	shares := (brokers - 1) * disks
+	if shares <= 0 {
+		return 1
+	}
+	return uint32(max((ofMachine+shares-1)/shares, 1))
+}
+
+// resize distributes the partitions again if the configuration or the registered brokers ask for another number of
+// fetchers. A broker that is only fenced still counts, so a failure moves no partitions between fetchers.
+func (s *fetcherManager) resize() {
+	m := s.m
+	n := fetchersPerLeader(m.broker.Load(), m.opts.Fetchers, m.Image().Cluster.Brokers(), len(m.disks.all))
+	if s.perLeader.Swap(n) != n {
+		m.log.Info("The number of fetchers for each leader has changed", zap.Uint32("fetchers", n))
+		m.eachStep(nil, s.assigned)
+	}
+}
+
+// fetcherIndex returns which of n fetchers copies a partition. It uses Fibonacci hashing, because a leader usually has
+// every k-th partition of a topic, and a remainder would leave fetchers unused if k and n have a common divisor.
+func fetcherIndex(topic string, partition int32, n uint32) uint32 {
+	const goldenRatio = 0x9e3779b9 // its fractional part, times 2³²
+	h := fnv.New32a()
+	h.Write([]byte(topic))
+	position := (h.Sum32() + uint32(partition)) * goldenRatio
+	return uint32(uint64(position) * uint64(n) >> 32)
+}
