@@ -30,7 +30,7 @@ type counters struct {
 	// expiries is the length of the latest series of expired locks, and expiredAt the time of the last one, in ms.
 	expiries, expiredAt atomic.Int64
 
-	expiry *time.Timer // nil while a Partition uses the counters; Service.mu guards it
+	expiry *time.Timer // nil while a Partition uses the counters; the group's lock guards it
 }
 
 func (c *counters) stats(k sharestate.Key) extensions.ShareStats {
@@ -100,22 +100,24 @@ func (c *counters) stopExpiry() {
 	}
 }
 
-// countersOf returns the counters for a new Partition. The caller holds s.mu.
+// countersOf returns the counters for a new Partition. The caller holds the group's lock.
 func (s *Service) countersOf(k sharestate.Key) *counters {
-	c := s.counters[k]
+	st := s.stripeOf(k.Group)
+	c := st.counters[k]
 	if c == nil {
 		c = &counters{}
-		s.counters[k] = c
+		st.counters[k] = c
 	}
 	c.stopExpiry()
 	return c
 }
 
-// releaseCounters is called when the Partition of a key is removed. The caller holds s.mu.
+// releaseCounters is called when the Partition of a key is removed. The caller holds the group's lock.
 func (s *Service) releaseCounters(k sharestate.Key) {
-	c := s.counters[k]
+	st := s.stripeOf(k.Group)
+	c := st.counters[k]
 	if c == nil || c.isZero() {
-		delete(s.counters, k)
+		delete(st.counters, k)
 		return
 	}
 	service := weak.Make(s) // the timer must not keep a broker in memory that has stopped
@@ -124,26 +126,26 @@ func (s *Service) releaseCounters(k sharestate.Key) {
 		if s == nil {
 			return
 		}
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		if s.counters[k] == c && c.expiry != nil {
-			delete(s.counters, k)
+		st := s.stripeOf(k.Group) // the outer one would keep the service too
+		st.mu.Lock()
+		defer st.mu.Unlock()
+		if st.counters[k] == c && c.expiry != nil {
+			delete(st.counters, k)
 		}
 	})
 }
 
 // forgetCounters removes the counters of the keys for which gone() is true.
 func (s *Service) forgetCounters(gone func(sharestate.Key) bool) {
-	s.mu.Lock()
-	keys := slices.Collect(maps.Keys(s.counters))
-	s.mu.Unlock()
-	keys = slices.DeleteFunc(keys, func(k sharestate.Key) bool { return !gone(k) })
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, k := range keys {
-		if c := s.counters[k]; c != nil {
+	var keys []sharestate.Key
+	s.eachStripe(func(st *stripe) { keys = slices.AppendSeq(keys, maps.Keys(st.counters)) })
+	for _, k := range slices.DeleteFunc(keys, func(k sharestate.Key) bool { return !gone(k) }) {
+		st := s.stripeOf(k.Group)
+		st.mu.Lock()
+		if c := st.counters[k]; c != nil {
 			c.stopExpiry()
-			delete(s.counters, k)
+			delete(st.counters, k)
 		}
+		st.mu.Unlock()
 	}
 }

@@ -9,7 +9,7 @@ import (
 )
 
 func TestKeptCountersDoNotKeepTheService(t *testing.T) {
-	s, key := &Service{counters: map[sharestate.Key]*counters{}}, sharestate.Key{Group: "g"}
+	s, key := New(Options{}), sharestate.Key{Group: "g"}
 	c := s.countersOf(key)
 	c.redeliveries.Add(1)
 	s.releaseCounters(key)

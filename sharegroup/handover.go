@@ -59,18 +59,19 @@ func (p *Partition) handOver() *extensions.Handover {
 	return h
 }
 
-// rememberHandover handles the report of a former leader. The caller holds s.mu.
+// rememberHandover handles the report of a former leader. The caller holds the group's lock.
 func (s *Service) rememberHandover(group string, h *extensions.Handover) {
 	k := sharestate.Key{Group: group, TopicID: h.TopicID, Partition: h.Partition}
-	if known, ok := s.handovers[k]; ok && known.LeaderEpoch >= h.LeaderEpoch {
+	st := s.stripeOf(group)
+	if known, ok := st.handovers[k]; ok && known.LeaderEpoch >= h.LeaderEpoch {
 		return
 	}
-	s.handovers[k] = knownHandover{h, s.Clock()}
+	st.handovers[k] = knownHandover{h, s.Clock()}
 	time.AfterFunc(handoverLifetime, func() {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		if s.handovers[k].Handover == h {
-			delete(s.handovers, k)
+		st.mu.Lock()
+		defer st.mu.Unlock()
+		if st.handovers[k].Handover == h {
+			delete(st.handovers, k)
 		}
 	})
 	go s.takeOver(k)
@@ -90,9 +91,10 @@ func (p *Partition) findPredecessor() {
 
 // takeOver applies the report of the predecessor, if it has arrived and the partition is loaded.
 func (s *Service) takeOver(k sharestate.Key) {
-	s.mu.Lock()
-	h, ok := s.handovers[k]
-	s.mu.Unlock()
+	st := s.stripeOf(k.Group)
+	st.mu.Lock()
+	h, ok := st.handovers[k]
+	st.mu.Unlock()
 	if !ok {
 		return
 	}

@@ -50,6 +50,7 @@ func (j *knownJob) lock(member string) window.LongLock {
 // reportLongJobs tells all brokers which members have long locks of these partitions. A former leader goes on reporting, because
 // the next one may just have started.
 func (s *Service) reportLongJobs(name string, g *group, partitions []*Partition, settings *Settings) {
+	st := s.stripeOf(name)
 	if settings.JobMs == 0 {
 		return
 	}
@@ -60,9 +61,9 @@ func (s *Service) reportLongJobs(name string, g *group, partitions []*Partition,
 			job := extensions.LongJob{
 				TopicID: p.key.TopicID, Partition: p.key.Partition, Offset: l.Offset, Deliveries: l.Deliveries, AgeMs: s.Clock() - l.LockedAt,
 			}
-			s.mu.Lock()
+			st.mu.Lock()
 			job.Origin = g.originOf(l.Member, &job, self, l.Inherited)
-			s.mu.Unlock()
+			st.mu.Unlock()
 			if l.Inherited && job.Origin != nil && job.Origin.Broker == self {
 				job.ReturnedIn = p.leader
 			}
@@ -79,16 +80,17 @@ func (s *Service) reportLongJobs(name string, g *group, partitions []*Partition,
 // The next leader may have started after the last report, and would let these jobs run on two members at once.
 func (s *Service) handOverLongJobs() {
 	var list []extensions.Progress
-	s.mu.Lock()
-	for name, g := range s.groups {
-		for member, j := range g.jobs {
-			if s.Clock()-j.reportedAt < recentReportMs {
-				j.AgeMs = s.Clock() - j.lockedAt
-				list = append(list, extensions.Progress{Member: extensions.Member{Group: name, ID: member}, Job: &j.LongJob})
+	s.eachStripe(func(st *stripe) {
+		for name, g := range st.groups {
+			for member, j := range g.jobs {
+				if s.Clock()-j.reportedAt < recentReportMs {
+					j.AgeMs = s.Clock() - j.lockedAt
+					m := extensions.Member{Group: name, ID: member}
+					list = append(list, extensions.Progress{Member: m, Job: &j.LongJob})
+				}
 			}
 		}
-	}
-	s.mu.Unlock()
+	})
 	list = slices.DeleteFunc(list, func(p extensions.Progress) bool {
 		_, _, leads := s.Led(sharestate.Key{Group: p.Group, TopicID: p.Job.TopicID, Partition: p.Job.Partition})
 		return !leads
@@ -99,12 +101,13 @@ func (s *Service) handOverLongJobs() {
 	}
 }
 
-// rememberJob handles the report of a long job. The caller holds s.mu.
+// rememberJob handles the report of a long job. The caller holds the group's lock.
 func (s *Service) rememberJob(m extensions.Member, job *extensions.LongJob) {
-	g := s.groups[m.Group]
+	st := s.stripeOf(m.Group)
+	g := st.groups[m.Group]
 	if g == nil {
 		g = newGroup()
-		s.groups[m.Group] = g
+		st.groups[m.Group] = g
 	}
 	now := s.Clock()
 	next := knownJob{LongJob: *job, lockedAt: now - job.AgeMs, reportedAt: now}
@@ -122,9 +125,10 @@ func (s *Service) rememberJob(m extensions.Member, job *extensions.LongJob) {
 
 // runningJobs forgets the jobs without a recent report. It returns the others, unless their members have asked this
 // broker for another job since.
-func (s *Service) runningJobs(g *group) map[string]knownJob {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+func (s *Service) runningJobs(name string, g *group) map[string]knownJob {
+	st := s.stripeOf(name)
+	st.mu.Lock()
+	defer st.mu.Unlock()
 	maps.DeleteFunc(g.jobs, func(_ string, j knownJob) bool { return j.reportedAt < s.Clock()-rememberJobMs })
 	running := maps.Clone(g.jobs)
 	maps.DeleteFunc(running, func(member string, j knownJob) bool {
@@ -136,7 +140,7 @@ func (s *Service) runningJobs(g *group) map[string]knownJob {
 
 // inheritLongJobs gives the running jobs of earlier leaders their long locks, and ends those of jobs that no longer run.
 func (s *Service) inheritLongJobs(name string, g *group, settings *Settings) {
-	running := s.runningJobs(g) // also without the setting, so that old jobs are forgotten
+	running := s.runningJobs(name, g) // also without the setting, so that old jobs are forgotten
 	if settings.JobMs == 0 {
 		return
 	}
@@ -194,9 +198,10 @@ func busyMembers(partitions []*Partition, s *Settings) map[string]bool {
 
 // droppedAnswers returns those of the busy members that have asked for another job without an answer for their last one.
 // Only a fetch after a pause shows that: Java goes on fetching during a job that has arrived just as a poll began.
-func (s *Service) droppedAnswers(g *group, busy map[string]bool) (members []string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+func (s *Service) droppedAnswers(name string, g *group, busy map[string]bool) (members []string) {
+	st := s.stripeOf(name)
+	st.mu.Lock()
+	defer st.mu.Unlock()
 	for id := range busy {
 		x := g.sessions[id]
 		if x != nil && x.fetchesWhenFree && !x.fetchedAtOnce && x.askedAfter(max(x.servedAt, g.jobs[id].lockedAt)) {

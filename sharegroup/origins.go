@@ -18,7 +18,8 @@ import (
 // recentReportMs is the time without a report after which a job has probably ended.
 const recentReportMs = 20_000
 
-// originOf returns the origin of a job whose lock a partition of this broker has, or nil. The caller holds Service.mu.
+// originOf returns the origin of a job whose lock a partition of this broker has, or nil.
+// The caller holds the group's lock.
 func (g *group) originOf(member string, job *extensions.LongJob, self ids.NodeID, inherited bool) *extensions.JobOrigin {
 	if known := g.jobs[member]; known.is(job) {
 		return known.Origin
@@ -32,24 +33,25 @@ func (g *group) originOf(member string, job *extensions.LongJob, self ids.NodeID
 
 // OriginsOf returns the brokers from which an application on one machine has got the long jobs that it runs.
 func (s *Service) OriginsOf(client fair.Owner) map[ids.NodeID]bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
 	origins := map[ids.NodeID]bool{}
-	for _, g := range s.groups {
-		for _, j := range g.jobs {
-			if j.Origin != nil && j.Origin.Client == client && s.Clock()-j.reportedAt < recentReportMs {
-				origins[j.Origin.Broker] = true
+	s.eachStripe(func(st *stripe) {
+		for _, g := range st.groups {
+			for _, j := range g.jobs {
+				if j.Origin != nil && j.Origin.Client == client && s.Clock()-j.reportedAt < recentReportMs {
+					origins[j.Origin.Broker] = true
+				}
 			}
 		}
-	}
+	})
 	return origins
 }
 
 // TakeRefresh reports whether a member must ask for Metadata. The result is true once for each return of its job's origin.
 func (s *Service) TakeRefresh(m extensions.Member) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	g := s.groups[m.Group]
+	st := s.stripeOf(m.Group)
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	g := st.groups[m.Group]
 	if g == nil {
 		return false
 	}

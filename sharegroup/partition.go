@@ -83,7 +83,7 @@ type LogPart struct {
 	Schedule window.Schedule // with which the batches were read
 }
 
-// newPartition returns a share partition that begins to load. The caller holds s.mu.
+// newPartition returns a share partition that begins to load. The caller holds the group's lock.
 func newPartition(s *Service, k sharestate.Key, leader ids.LeaderEpoch) *Partition {
 	p := &Partition{
 		service: s, key: k, leader: leader, counters: s.countersOf(k), err: errLoading,

@@ -1,6 +1,9 @@
 package sharegroup
 
 import (
+	"maps"
+	"slices"
+	"sync"
 	"time"
 
 	"github.com/gregorbroker/gregor/internal/backoff"
@@ -30,7 +33,7 @@ const (
 	sessionsPerRound = 32
 )
 
-// pace is the state of a session for the reports of other brokers. Service.mu guards it.
+// pace is the state of a session for the reports of other brokers. The group's lock guards it.
 type pace struct {
 	freeRounds int    // for how many rounds through its brokers the member is expected to find records elsewhere
 	freeAsks   int    // fetches of the current such round that are answered at once
@@ -39,8 +42,9 @@ type pace struct {
 	endWait    func() // answers the fetch that waits
 }
 
-// reports is the progress that the other brokers do not know yet. Service.mu guards it.
+// reports is the progress that the other brokers do not know yet. All groups share a report.
 type reports struct {
+	mu      sync.Mutex // guards the fields below; no other lock is taken while it is held
 	pending map[extensions.Member]extensions.Progress
 	timer   *time.Timer
 	sentAt  time.Time
@@ -61,12 +65,15 @@ func (s *Service) report(p extensions.Progress, interval time.Duration) {
 	if _, others := s.self(); others == 0 {
 		return
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	st := s.stripeOf(p.Group)
+	st.mu.Lock()
 	if x := s.sessionOf(p.Member); x != nil {
 		x.emptyWaits = 0
 	}
+	st.mu.Unlock()
 	r := &s.reports
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	if r.pending == nil {
 		r.pending = map[extensions.Member]extensions.Progress{}
 	}
@@ -83,13 +90,11 @@ func (s *Service) report(p extensions.Progress, interval time.Duration) {
 }
 
 func (s *Service) sendReports() {
-	s.mu.Lock()
-	var list []extensions.Progress
-	for _, p := range s.reports.pending {
-		list = append(list, p)
-	}
-	s.reports = reports{sentAt: time.Now()}
-	s.mu.Unlock()
+	r := &s.reports
+	r.mu.Lock()
+	list := slices.Collect(maps.Values(r.pending))
+	r.pending, r.timer, r.sentAt, r.sendAt = nil, nil, time.Now(), time.Time{}
+	r.mu.Unlock()
 	if len(list) > 0 {
 		s.Peers.Report(list)
 	}
@@ -97,32 +102,37 @@ func (s *Service) sendReports() {
 
 // Progressed handles the report of another broker.
 func (s *Service) Progressed(list []extensions.Progress) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
 	for _, p := range list {
-		if p.Job != nil {
-			s.rememberJob(p.Member, p.Job)
-		}
-		if p.Handover != nil {
-			s.rememberHandover(p.Group, p.Handover)
-			continue
-		}
-		x := s.sessionOf(p.Member)
-		if x == nil {
-			continue
-		}
-		x.workedAt = s.Clock()
-		if p.Answered {
-			s.answeredAt.Store(p.Member, s.Clock())
-		}
-		if p.Deliveries == 0 {
-			continue
-		}
-		x.freeRounds, x.emptyWaits = 2*p.Deliveries, 0 // twice as many, so that the rate can grow until the next report
-		if x.endWait != nil {
-			go x.endWait()
-			x.endWait = nil
-		}
+		s.progressed(p)
+	}
+}
+
+func (s *Service) progressed(p extensions.Progress) {
+	st := s.stripeOf(p.Group)
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	if p.Job != nil {
+		s.rememberJob(p.Member, p.Job)
+	}
+	if p.Handover != nil {
+		s.rememberHandover(p.Group, p.Handover)
+		return
+	}
+	x := s.sessionOf(p.Member)
+	if x == nil {
+		return
+	}
+	x.workedAt = s.Clock()
+	if p.Answered {
+		s.answeredAt.Store(p.Member, s.Clock())
+	}
+	if p.Deliveries == 0 {
+		return
+	}
+	x.freeRounds, x.emptyWaits = 2*p.Deliveries, 0 // twice as many, so that the rate can grow until the next report
+	if x.endWait != nil {
+		go x.endWait()
+		x.endWait = nil
 	}
 }
 
@@ -130,8 +140,9 @@ func (s *Service) Progressed(list []extensions.Progress) {
 // endWait is called if the member gets records elsewhere meanwhile, and may also be called later.
 func (s *Service) LimitWait(m extensions.Member, wait time.Duration, endWait func()) time.Duration {
 	_, others := s.self()
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	st := s.stripeOf(m.Group)
+	st.mu.Lock()
+	defer st.mu.Unlock()
 	x := s.sessionOf(m)
 	if x == nil || others == 0 {
 		return wait
@@ -146,7 +157,7 @@ func (s *Service) LimitWait(m extensions.Member, wait time.Duration, endWait fun
 	}
 	x.emptyWaits++
 	x.endWait = endWait
-	round := idleRound * time.Duration(1+s.sessions/sessionsPerRound)
+	round := idleRound * time.Duration(1+s.sessions.Load()/sessionsPerRound)
 	return min(wait, backoff.Delay(firstWait, round/time.Duration(others+1), x.emptyWaits))
 }
 

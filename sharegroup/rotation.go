@@ -16,7 +16,7 @@ const (
 	yieldMs = 20
 )
 
-// rotation says whether a member gets retries or new jobs next. Service.mu guards it. Times are in ms.
+// rotation says whether a member gets retries or new jobs next. The group's lock guards it. Times are in ms.
 type rotation struct {
 	phase        phase
 	retriesUntil int64
@@ -72,8 +72,9 @@ func (r *rotation) delivered(retries bool, now int64) {
 
 // RetriesFirst reports whether a member gets retries before new jobs now.
 func (s *Service) RetriesFirst(m extensions.Member) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	st := s.stripeOf(m.Group)
+	st.mu.Lock()
+	defer st.mu.Unlock()
 	x := s.sessionOf(m)
 	return x == nil || x.retriesFirst(s.Clock())
 }

@@ -9,9 +9,7 @@ import (
 
 	"github.com/gregorbroker/gregor/groupcoord/claims"
 	"github.com/gregorbroker/gregor/groupcoord/sharestate"
-	"github.com/gregorbroker/gregor/internal/bubble"
 	"github.com/gregorbroker/gregor/internal/fair"
-	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/protocol/jobformat"
 	"github.com/gregorbroker/gregor/sharegroup/window"
@@ -46,7 +44,8 @@ type Options struct {
 	ExpiryTime  func() int64     // ms since 1970; jobs become too old by this time, which is earlier than Now while the clocks are in doubt
 	Clock       func() int64     // ms
 	MaxSessions int              // group.share.max.share.sessions
-	// SessionReserve has further sessions, for the applications that have not used up MaxSessions. Service.mu guards it.
+	// SessionReserve has further sessions, for the applications that have not used up MaxSessions.
+	// Service.limitsMu guards it.
 	SessionReserve fair.Reserve
 }
 
@@ -66,15 +65,15 @@ type Service struct {
 	// answeredAt has the time, in ms, at which a Member with a session has last answered another broker. Locked partitions read it.
 	answeredAt sync.Map
 
-	mu         bubble.Mutex // guards the fields below and all sessions; must not be locked while a Partition is locked
-	groups     map[string]*group
-	counters   map[sharestate.Key]*counters
+	stripes [stripeCount]stripe
+	reports reports
+
+	// limitsMu guards the fields below. A request needs it only to begin, change or end a session. It is locked after
+	// the lock of a group.
+	limitsMu   sync.Mutex
 	conns      map[Conn]bool // connections that must close sessions when they end
-	turns      map[extensions.Member]*turn
-	handovers  map[sharestate.Key]knownHandover
-	reports    reports
-	sessions   int
-	partitions int // of all sessions
+	sessions   atomic.Int64  // may be read without the lock
+	partitions int           // of all sessions
 }
 
 // group is a share group with at least one session, share partition or known job.
@@ -91,10 +90,9 @@ func newGroup() *group {
 
 // New returns a Service without groups.
 func New(o Options) *Service {
-	return &Service{
-		Options: o, groups: map[string]*group{}, counters: map[sharestate.Key]*counters{}, conns: map[Conn]bool{},
-		turns: map[extensions.Member]*turn{}, handovers: map[sharestate.Key]knownHandover{},
-	}
+	s := &Service{Options: o, conns: map[Conn]bool{}}
+	s.eachStripe((*stripe).init)
+	return s
 }
 
 // Partition returns the share partition of the key k. The parameter `leader` is the epoch in which
@@ -106,19 +104,20 @@ func (s *Service) Partition(k sharestate.Key, leader ids.LeaderEpoch) *Partition
 
 func (s *Service) partition(k sharestate.Key, leader ids.LeaderEpoch, withoutSession bool) *Partition {
 	tp := ids.TopicIDPartition{Topic: k.TopicID, Partition: k.Partition}
-	s.mu.Lock()
-	g := s.groups[k.Group]
+	st := s.stripeOf(k.Group)
+	st.mu.Lock()
+	g := st.groups[k.Group]
 	if !withoutSession && (g == nil || len(g.sessions) == 0) {
-		s.mu.Unlock()
+		st.mu.Unlock()
 		return nil
 	}
 	if g == nil {
 		g = newGroup()
-		s.groups[k.Group] = g
+		st.groups[k.Group] = g
 	}
 	old := g.partitions[tp]
 	if old != nil && old.leader == leader {
-		s.mu.Unlock()
+		st.mu.Unlock()
 		return old
 	}
 	if old != nil {
@@ -126,7 +125,7 @@ func (s *Service) partition(k sharestate.Key, leader ids.LeaderEpoch, withoutSes
 	}
 	p := newPartition(s, k, leader)
 	g.partitions[tp] = p
-	s.mu.Unlock()
+	st.mu.Unlock()
 	if old != nil {
 		old.changed()
 	}
@@ -138,9 +137,10 @@ func (s *Service) partition(k sharestate.Key, leader ids.LeaderEpoch, withoutSes
 
 // Known returns a share partition if a member has fetched from it, and nil otherwise.
 func (s *Service) Known(k sharestate.Key) *Partition {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if g := s.groups[k.Group]; g != nil {
+	st := s.stripeOf(k.Group)
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	if g := st.groups[k.Group]; g != nil {
 		return g.partitions[ids.TopicIDPartition{Topic: k.TopicID, Partition: k.Partition}]
 	}
 	return nil
@@ -164,11 +164,11 @@ func (s *Service) Resign(leads func(sharestate.Key, ids.LeaderEpoch) bool) {
 
 // Stop ends all share partitions with their timers. No request may follow.
 func (s *Service) Stop() {
-	s.mu.Lock()
-	for _, g := range s.groups {
-		clear(g.jobs)
-	}
-	s.mu.Unlock()
+	s.eachStripe(func(st *stripe) {
+		for _, g := range st.groups {
+			clear(g.jobs)
+		}
+	})
 	for _, p := range s.all() {
 		s.drop(p, kerr.NotLeaderForPartition)
 	}
@@ -177,44 +177,46 @@ func (s *Service) Stop() {
 
 // all returns the share partitions of all groups.
 func (s *Service) all() (list []*Partition) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, g := range s.groups {
-		for _, p := range g.partitions {
-			list = append(list, p)
+	s.eachStripe(func(st *stripe) {
+		for _, g := range st.groups {
+			for _, p := range g.partitions {
+				list = append(list, p)
+			}
 		}
-	}
+	})
 	return list
 }
 
 // drop removes a share partition that cannot be used because of err. The next fetch loads it
 // again.
 func (s *Service) drop(p *Partition, err error) {
-	s.mu.Lock()
+	st := s.stripeOf(p.key.Group)
+	st.mu.Lock()
 	s.remove(p)
 	p.end(err)
-	s.mu.Unlock()
+	st.mu.Unlock()
 	p.changed()
 }
 
 // dropIfUnused removes a share partition if its group has no session, and it has nothing left to write.
 func (s *Service) dropIfUnused(p *Partition) {
-	s.mu.Lock()
-	g := s.groups[p.key.Group]
+	st := s.stripeOf(p.key.Group)
+	st.mu.Lock()
+	g := st.groups[p.key.Group]
 	unused := g != nil && len(g.sessions) == 0 && p.endIfIdle()
 	if unused {
 		s.remove(p)
 	}
-	s.mu.Unlock()
+	st.mu.Unlock()
 	if unused {
 		p.changed()
 	}
 }
 
-// remove takes a share partition out of its group. The caller holds s.mu.
+// remove takes a share partition out of its group. The caller holds the group's lock.
 func (s *Service) remove(p *Partition) {
 	tp := ids.TopicIDPartition{Topic: p.key.TopicID, Partition: p.key.Partition}
-	g := s.groups[p.key.Group]
+	g := s.stripeOf(p.key.Group).groups[p.key.Group]
 	if g == nil || g.partitions[tp] != p {
 		return
 	}
@@ -223,9 +225,9 @@ func (s *Service) remove(p *Partition) {
 	s.removeIfEmpty(p.key.Group, g)
 }
 
-// removeIfEmpty removes a group without sessions, share partitions and known jobs. The caller holds s.mu.
+// removeIfEmpty removes a group without sessions, share partitions and known jobs. The caller holds the group's lock.
 func (s *Service) removeIfEmpty(name string, g *group) {
 	if len(g.sessions) == 0 && len(g.partitions) == 0 && len(g.jobs) == 0 {
-		delete(s.groups, name)
+		delete(s.stripeOf(name).groups, name)
 	}
 }

@@ -42,6 +42,7 @@ type session struct {
 	conn       Conn  // nil while the member works on a long job without a connection
 	epoch      int32 // expected in the next request
 	partitions []SessionPartition
+	contains   map[ids.TopicIDPartition]bool // the same partitions
 	pace
 	rotation
 	fetchedAt, servedAt int64 // when the member has last asked for records, and last got some here, in ms
@@ -83,8 +84,12 @@ func (s *Service) Open(r *SessionRequest) ([]SessionPartition, error) {
 		if r.Epoch == FinalEpoch {
 			return nil
 		}
-		if err := s.update(x, r); err != nil {
-			return err
+		if x.isChangedBy(r) {
+			s.limitsMu.Lock()
+			defer s.limitsMu.Unlock()
+			if err := s.update(x, r); err != nil {
+				return err
+			}
 		}
 		out = x.beginFetch(s.Clock())
 		return nil
@@ -114,16 +119,17 @@ func (s *Service) Continue(m extensions.Member, epoch int32, c Conn) error {
 	return s.advance(m, epoch, c, func(*session) error { return nil })
 }
 
-// advance increases the epoch of a session, unless the request ends the session. It then calls f with s.mu locked.
+// advance increases the epoch of a session, unless the request ends the session. It then calls f with the group's lock.
 func (s *Service) advance(m extensions.Member, epoch int32, c Conn, f func(*session) error) error {
-	s.mu.Lock()
+	st := s.stripeOf(m.Group)
+	st.mu.Lock()
 	x := s.sessionOf(m)
 	err := x.advanceEpoch(epoch)
 	isNewConn := err == nil && x.conn == nil && s.attach(x, c)
 	if err == nil {
 		err = f(x)
 	}
-	s.mu.Unlock()
+	st.mu.Unlock()
 	if isNewConn {
 		c.OnEnd(func() { s.disconnected(c) })
 	}
@@ -146,16 +152,19 @@ func (x *session) advanceEpoch(epoch int32) error {
 	return nil
 }
 
-// attach sets the connection of a session. The caller holds s.mu, and later calls OnEnd if the connection is new.
+// attach sets the connection of a session. The caller holds the group's lock, and later calls OnEnd if the
+// connection is new.
 func (s *Service) attach(x *session, c Conn) (isNew bool) {
+	s.limitsMu.Lock()
+	defer s.limitsMu.Unlock()
 	isNew = !s.conns[c]
 	x.conn, s.conns[c] = c, true
 	return isNew
 }
 
-// sessionOf returns the session of a member, or nil. The caller holds s.mu.
+// sessionOf returns the session of a member, or nil. The caller holds the group's lock.
 func (s *Service) sessionOf(m extensions.Member) *session {
-	if g := s.groups[m.Group]; g != nil {
+	if g := s.stripeOf(m.Group).groups[m.Group]; g != nil {
 		return g.sessions[m.ID]
 	}
 	return nil
@@ -165,12 +174,32 @@ func (s *Service) sessionOf(m extensions.Member) *session {
 // records of the member stay acquired. Clients drop their answers for these records, so long locks become ordinary ones.
 func (s *Service) create(r *SessionRequest) ([]SessionPartition, error) {
 	s.abandonLongJobs(extensions.Member{Group: r.Group, ID: r.Member})
-	s.mu.Lock()
-	g := s.groups[r.Group]
+	st := s.stripeOf(r.Group)
+	st.mu.Lock()
+	g := st.groups[r.Group]
 	if g == nil {
 		g = newGroup()
 	}
-	old, x := g.sessions[r.Member], &session{epoch: 1, owner: r.Owner, fetchesWhenFree: r.FetchesWhenFree}
+	x := &session{epoch: 1, owner: r.Owner, fetchesWhenFree: r.FetchesWhenFree}
+	if !s.admit(x, g.sessions[r.Member], r) {
+		st.mu.Unlock()
+		return nil, ErrSessionLimit
+	}
+	out := x.beginFetch(s.Clock())
+	g.sessions[r.Member], st.groups[r.Group] = x, g
+	isNewConn := s.attach(x, r.Conn)
+	st.mu.Unlock()
+	if isNewConn {
+		r.Conn.OnEnd(func() { s.disconnected(r.Conn) })
+	}
+	return out, nil
+}
+
+// admit gives a new session its partitions, and reports whether the limits allow it. `old` is the session that it
+// replaces, or nil.
+func (s *Service) admit(x, old *session, r *SessionRequest) bool {
+	s.limitsMu.Lock()
+	defer s.limitsMu.Unlock()
 	replaced := 0 // partitions of the old session
 	if old != nil {
 		replaced, x.reservedFor = len(old.partitions), old.reservedFor
@@ -178,31 +207,23 @@ func (s *Service) create(r *SessionRequest) ([]SessionPartition, error) {
 	s.partitions -= replaced
 	if s.update(x, r) != nil || old == nil && !s.takeSlot(x, r.Owner) {
 		s.partitions += replaced - len(x.partitions)
-		s.mu.Unlock()
-		return nil, ErrSessionLimit
+		return false
 	}
-	out := x.beginFetch(s.Clock())
-	g.sessions[r.Member], s.groups[r.Group] = x, g
-	isNewConn := s.attach(x, r.Conn)
-	s.mu.Unlock()
-	if isNewConn {
-		r.Conn.OnEnd(func() { s.disconnected(r.Conn) })
-	}
-	return out, nil
+	return true
 }
 
 // Sessions returns the number of sessions.
 func (s *Service) Sessions() int {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.sessions + int(s.SessionReserve.Taken())
+	s.limitsMu.Lock()
+	defer s.limitsMu.Unlock()
+	return int(s.sessions.Load() + s.SessionReserve.Taken())
 }
 
-// takeSlot counts a new session, unless there are too many. The caller holds s.mu.
+// takeSlot counts a new session, unless there are too many. The caller holds s.limitsMu.
 func (s *Service) takeSlot(x *session, owner *fair.Owner) bool {
 	switch {
-	case s.sessions < s.MaxSessions:
-		s.sessions++
+	case s.sessions.Load() < int64(s.MaxSessions):
+		s.sessions.Add(1)
 	case s.SessionReserve.Take(*owner, 1):
 		x.reservedFor = owner
 	default:
@@ -211,24 +232,32 @@ func (s *Service) takeSlot(x *session, owner *fair.Owner) bool {
 	return true
 }
 
+// releaseSlot removes a session and its partitions from the counts.
 func (s *Service) releaseSlot(x *session) {
+	s.limitsMu.Lock()
+	defer s.limitsMu.Unlock()
+	s.partitions -= len(x.partitions)
 	if x.reservedFor == nil {
-		s.sessions--
+		s.sessions.Add(-1)
 	} else {
 		s.SessionReserve.Add(*x.reservedFor, -1)
 	}
 }
 
+// isChangedBy reports whether update has work to do. Most requests name only the partitions that they acknowledge.
+func (x *session) isChangedBy(r *SessionRequest) bool {
+	isNew := func(tp ids.TopicIDPartition) bool { return !x.contains[tp] }
+	return len(r.Forget) > 0 || slices.ContainsFunc(r.Add, isNew)
+}
+
 // update adds and removes partitions. If the session would then have too many, update changes nothing and
-// returns ErrSessionLimit. The caller holds s.mu.
+// returns ErrSessionLimit. The caller holds the group's lock and s.limitsMu.
 func (s *Service) update(x *session, r *SessionRequest) error {
 	before := len(x.partitions)
 	// Each session may have an equal part of maxPartitions, even if other sessions have used up all of it.
 	most := min(maxSessionPartitions, max(maxPartitions/max(s.MaxSessions, 1), before+maxPartitions-s.partitions))
-	at := make(map[ids.TopicIDPartition]bool, before+len(r.Add))
-	for _, p := range x.partitions {
-		at[p.TopicIDPartition] = true
-	}
+	at := make(map[ids.TopicIDPartition]bool, before) // a new one, because a map does not shrink
+	maps.Copy(at, x.contains)
 	for _, tp := range r.Add {
 		if at[tp] {
 			continue
@@ -240,6 +269,7 @@ func (s *Service) update(x *session, r *SessionRequest) error {
 		at[tp] = true
 		x.partitions = append(x.partitions, SessionPartition{tp, true})
 	}
+	x.contains = at
 	defer func() { s.partitions += len(x.partitions) - before }()
 	if len(r.Forget) == 0 {
 		return nil
@@ -259,16 +289,18 @@ func (s *Service) update(x *session, r *SessionRequest) error {
 
 // hasSession reports whether a member has a session.
 func (s *Service) hasSession(m extensions.Member) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	st := s.stripeOf(m.Group)
+	st.mu.Lock()
+	defer st.mu.Unlock()
 	return s.sessionOf(m) != nil
 }
 
 // partitionsOf returns the share partitions of a group.
 func (s *Service) partitionsOf(group string) []*Partition {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if g := s.groups[group]; g != nil {
+	st := s.stripeOf(group)
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	if g := st.groups[group]; g != nil {
 		return slices.Collect(maps.Values(g.partitions))
 	}
 	return nil
@@ -293,20 +325,20 @@ func (s *Service) Close(group, member string) {
 
 // closeIf ends a session for which f returns true, and then calls `leave` for each partition of the group.
 func (s *Service) closeIf(m extensions.Member, leave func(p *Partition, member string), f func(*session) bool) {
-	s.mu.Lock()
+	st := s.stripeOf(m.Group)
+	st.mu.Lock()
 	x := s.sessionOf(m)
 	if x == nil || !f(x) {
-		s.mu.Unlock()
+		st.mu.Unlock()
 		return
 	}
-	g := s.groups[m.Group]
-	s.partitions -= len(x.partitions)
+	g := st.groups[m.Group]
 	delete(g.sessions, m.ID)
 	s.answeredAt.Delete(m)
 	s.releaseSlot(x)
 	s.removeIfEmpty(m.Group, g)
 	partitions := slices.Collect(maps.Values(g.partitions))
-	s.mu.Unlock()
+	st.mu.Unlock()
 	for _, p := range partitions {
 		leave(p, m.ID)
 		s.dropIfUnused(p)
@@ -318,17 +350,19 @@ func (s *Service) closeIf(m extensions.Member, leave func(p *Partition, member s
 // session of a member with a long job remains too, until watchWorkers closes it.
 func (s *Service) disconnected(c Conn) {
 	var ended []extensions.Member
-	s.mu.Lock()
-	delete(s.conns, c)
-	for group, g := range s.groups {
-		for member, x := range g.sessions {
-			if x.conn == c {
-				x.conn = nil
-				ended = append(ended, extensions.Member{Group: group, ID: member})
+	s.limitsMu.Lock()
+	delete(s.conns, c) // first: a session that is attached after the search of its stripe then calls OnEnd again
+	s.limitsMu.Unlock()
+	s.eachStripe(func(st *stripe) {
+		for group, g := range st.groups {
+			for member, x := range g.sessions {
+				if x.conn == c {
+					x.conn = nil
+					ended = append(ended, extensions.Member{Group: group, ID: member})
+				}
 			}
 		}
-	}
-	s.mu.Unlock()
+	})
 	for _, m := range ended {
 		settings := s.Settings(m.Group)
 		if settings.JobMs == 0 || !busyMembers(s.partitionsOf(m.Group), &settings)[m.ID] {

@@ -33,3 +33,38 @@ func TestOneApplicationCannotTakeAllSessions(t *testing.T) {
 		s.releaseSlot(&x)
 	}
 }
+
+// A fetch that does not change its session needs neither the lock of another group nor that of the limits.
+func TestGroupsDoNotWaitForEachOther(t *testing.T) {
+	s := New(Options{MaxSessions: 8, Clock: func() int64 { return 0 }})
+	r := &SessionRequest{Group: "a", Member: "m", Conn: &testConn{}, Add: []ids.TopicIDPartition{{Partition: 1}}}
+	if _, err := s.Open(r); err != nil {
+		t.Fatal(err)
+	}
+	s.limitsMu.Lock()
+	for i := range s.stripes {
+		if st := &s.stripes[i]; st != s.stripeOf("a") {
+			st.mu.Lock()
+		}
+	}
+	r.Epoch++
+	if partitions, err := s.Open(r); err != nil || len(partitions) != 1 {
+		t.Errorf("partitions %v, error %v", partitions, err)
+	}
+}
+
+func TestRefusedPartitionsDoNotJoinTheSession(t *testing.T) {
+	s, x := &Service{Options: Options{MaxSessions: maxPartitions}, partitions: maxPartitions}, &session{}
+	first, second := ids.TopicIDPartition{Partition: 1}, ids.TopicIDPartition{Partition: 2}
+	addsFirst := &SessionRequest{Add: []ids.TopicIDPartition{first}}
+	err := s.update(x, &SessionRequest{Add: []ids.TopicIDPartition{first, second}})
+	if err != ErrSessionLimit || !x.isChangedBy(addsFirst) {
+		t.Fatalf("error %v, session %v", err, x.contains)
+	}
+	if err := s.update(x, addsFirst); err != nil || x.isChangedBy(addsFirst) {
+		t.Fatalf("error %v, session %v", err, x.contains)
+	}
+	if err := s.update(x, &SessionRequest{Forget: addsFirst.Add}); err != nil || !x.isChangedBy(addsFirst) {
+		t.Errorf("error %v, session %v", err, x.contains)
+	}
+}

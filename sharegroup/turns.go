@@ -60,7 +60,7 @@ type Hold struct {
 	Asking bool          // the member will probably get the record as soon as the other brokers have answered
 }
 
-// turn is the state of a member while it fetches, is paused, or is wanted. Service.mu guards it. Times are in ms.
+// turn is the state of a member while it fetches, is paused, or is wanted. The group's lock guards it. Times are in ms.
 type turn struct {
 	since        int64                // when the turn began, or the member last got a record in it
 	fetching     int                  // attempts between BeginFetch and EndFetch
@@ -84,12 +84,13 @@ func (t *turn) wakeFetch() {
 	}
 }
 
-// turnOf returns the current state of a member. The caller holds s.mu, and then calls keepTurn.
+// turnOf returns the current state of a member. The caller holds the group's lock, and then calls keepTurn.
 func (s *Service) turnOf(m extensions.Member, now int64) *turn {
-	t := s.turns[m]
+	st := s.stripeOf(m.Group)
+	t := st.turns[m]
 	if t == nil {
 		t = &turn{since: now}
-		s.turns[m] = t
+		st.turns[m] = t
 	}
 	maps.DeleteFunc(t.pausedUntil, func(_ ids.NodeID, until int64) bool { return until <= now })
 	if t.wantedUntil <= now {
@@ -99,12 +100,12 @@ func (s *Service) turnOf(m extensions.Member, now int64) *turn {
 	return t
 }
 
-// needsPauses reports whether the other brokers must give the member no records. The caller holds s.mu.
+// needsPauses reports whether the other brokers must give the member no records. The caller holds the group's lock.
 func (s *Service) needsPauses(m extensions.Member, t *turn) bool {
 	return t.alone || t.wantedUntil != 0 && s.free(m, t)
 }
 
-// keepTurn plans the next call of askPeers, or forgets a turn that is not needed. The caller holds s.mu.
+// keepTurn plans the next call of askPeers, or forgets a turn that is not needed. The caller holds the group's lock.
 func (s *Service) keepTurn(m extensions.Member, t *turn) {
 	active := t.alone || t.asked || t.wantedUntil != 0 || len(t.pausedUntil) > 0
 	switch {
@@ -117,13 +118,13 @@ func (s *Service) keepTurn(m extensions.Member, t *turn) {
 		wait := min(max(t.age(s.Clock())/10, firstAskInterval), lastAskInterval)
 		t.timer = time.AfterFunc(wait, func() { s.askAgain(m, t) })
 	case t.fetching == 0:
-		delete(s.turns, m)
+		delete(s.stripeOf(m.Group).turns, m)
 	}
 }
 
-// free reports whether a member works on no record of this broker. The caller holds s.mu.
+// free reports whether a member works on no record of this broker. The caller holds the group's lock.
 func (s *Service) free(m extensions.Member, t *turn) bool {
-	if g := s.groups[m.Group]; g != nil {
+	if g := s.stripeOf(m.Group).groups[m.Group]; g != nil {
 		for _, p := range g.partitions {
 			if p.occupies(m.ID) {
 				return false
@@ -144,8 +145,9 @@ func (s *Service) self() (id ids.NodeID, others int) {
 // caller must call EndFetch.
 func (s *Service) BeginFetch(a *Attempt) Hold {
 	_, others := s.self()
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	st := s.stripeOf(a.Group)
+	st.mu.Lock()
+	defer st.mu.Unlock()
 	now := s.Clock()
 	s.startWatching(a.Group)
 	t := s.turnOf(a.Member, now)
@@ -163,7 +165,7 @@ func (s *Service) BeginFetch(a *Attempt) Hold {
 	return Hold{}
 }
 
-// hold decides about an attempt, and records whether it wants a turn. The caller holds s.mu.
+// hold decides about an attempt, and records whether it wants a turn. The caller holds the group's lock.
 func (s *Service) hold(a *Attempt, t *turn, hasPeers bool, now int64) Hold {
 	held := Hold{Wait: max(leastHold, t.age(now)/4)}
 	if len(t.pausedUntil) > 0 || t.alone {
@@ -191,10 +193,11 @@ func (s *Service) hold(a *Attempt, t *turn, hasPeers bool, now int64) Hold {
 
 // EndFetch is called after the member has acquired its records, or has found none.
 func (s *Service) EndFetch(a *Attempt, delivered bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	st := s.stripeOf(a.Group)
+	st.mu.Lock()
+	defer st.mu.Unlock()
 	now := s.Clock()
-	t := s.turns[a.Member]
+	t := st.turns[a.Member]
 	t.fetching--
 	t.wantedUntil = 0
 	if x := s.sessionOf(a.Member); x != nil && delivered {
@@ -209,20 +212,22 @@ func (s *Service) EndFetch(a *Attempt, delivered bool) {
 
 // ForgoTurn is called instead of BeginFetch if this broker has no long job for the member.
 func (s *Service) ForgoTurn(m extensions.Member) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	st := s.stripeOf(m.Group)
+	st.mu.Lock()
+	defer st.mu.Unlock()
 	s.startWatching(m.Group)
-	if t := s.turns[m]; t != nil {
+	if t := st.turns[m]; t != nil {
 		t.wantedUntil = 0
 		s.keepTurn(m, t)
 	}
 }
 
 func (s *Service) askAgain(m extensions.Member, t *turn) {
-	s.mu.Lock()
+	st := s.stripeOf(m.Group)
+	st.mu.Lock()
 	idle := !t.asking
 	t.timer, t.asking = nil, true
-	s.mu.Unlock()
+	st.mu.Unlock()
 	if idle {
 		s.askPeers(m, t)
 	}
@@ -231,7 +236,8 @@ func (s *Service) askAgain(m extensions.Member, t *turn) {
 // askPeers begins, renews or ends the pauses on the other brokers. The caller has set t.asking.
 func (s *Service) askPeers(m extensions.Member, t *turn) {
 	id, others := s.self()
-	s.mu.Lock()
+	st := s.stripeOf(m.Group)
+	st.mu.Lock()
 	began := s.Clock()
 	needed := s.needsPauses(m, s.turnOf(m, began))
 	send := others > 0 && (needed || t.asked)
@@ -240,10 +246,10 @@ func (s *Service) askPeers(m extensions.Member, t *turn) {
 	if !needed {
 		t.grantedUntil = 0
 	}
-	s.mu.Unlock()
+	st.mu.Unlock()
 	free := send && s.Peers.Pause(r)
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	st.mu.Lock()
+	defer st.mu.Unlock()
 	t.asking, t.grantedUntil, t.refused = false, 0, needed && !free
 	if free && needed && (t.wantedUntil != 0 || t.alone) {
 		t.grantedUntil = began + pauseMs/2 // the other half is for the next renewal
@@ -254,7 +260,7 @@ func (s *Service) askPeers(m extensions.Member, t *turn) {
 	s.keepTurn(m, t)
 }
 
-// lastTurnAt returns the value for Pause.ServedAt. The caller holds s.mu.
+// lastTurnAt returns the value for Pause.ServedAt. The caller holds the group's lock.
 func (s *Service) lastTurnAt(m extensions.Member) int64 {
 	if x := s.sessionOf(m); x != nil {
 		return x.turnAt
@@ -265,8 +271,9 @@ func (s *Service) lastTurnAt(m extensions.Member) int64 {
 // Pause handles the request of another broker. It reports whether the member is paused, and has no record of this broker.
 func (s *Service) Pause(r extensions.Pause) (free bool) {
 	id, _ := s.self()
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	st := s.stripeOf(r.Group)
+	st.mu.Lock()
+	defer st.mu.Unlock()
 	now := s.Clock()
 	t := s.turnOf(r.Member, now)
 	defer s.keepTurn(r.Member, t)

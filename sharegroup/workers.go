@@ -27,9 +27,9 @@ const (
 	unansweredLocks = 10
 )
 
-// startWatching plans the first call of watchWorkers for a group. The caller holds s.mu.
+// startWatching plans the first call of watchWorkers for a group. The caller holds the group's lock.
 func (s *Service) startWatching(name string) {
-	if g := s.groups[name]; g != nil && !g.watched && s.Peers != nil {
+	if g := s.stripeOf(name).groups[name]; g != nil && !g.watched && s.Peers != nil {
 		g.watched = true
 		time.AfterFunc(watchInterval, func() { s.watchWorkers(name, g) })
 	}
@@ -45,10 +45,10 @@ func (s *Service) watchWorkers(name string, g *group) {
 		s.KeptTopicsChanged()
 	}
 	busy := busyMembers(partitions, &settings)
-	for _, id := range s.droppedAnswers(g, busy) {
+	for _, id := range s.droppedAnswers(name, g, busy) {
 		s.abandonLongJobs(extensions.Member{Group: name, ID: id})
 	}
-	idle, detached := s.membersWithoutJobs(g, busy)
+	idle, detached := s.membersWithoutJobs(name, g, busy)
 	for _, id := range detached {
 		s.closeDetached(extensions.Member{Group: name, ID: id}, &settings)
 	}
@@ -64,11 +64,12 @@ func (s *Service) watchWorkers(name string, g *group) {
 			s.abandonLongJobs(extensions.Member{Group: name, ID: id})
 		}
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	st := s.stripeOf(name)
+	st.mu.Lock()
+	defer st.mu.Unlock()
 	g.watched = false
 	switch {
-	case s.groups[name] != g:
+	case st.groups[name] != g:
 	case len(g.jobs) > 0 || len(g.sessions) > 0 && settings.HasOptions():
 		s.startWatching(name)
 	default:
@@ -77,9 +78,10 @@ func (s *Service) watchWorkers(name string, g *group) {
 }
 
 // membersWithoutJobs returns the members that ask for jobs and get none, and those that have no connection.
-func (s *Service) membersWithoutJobs(g *group, busy map[string]bool) (idle, detached []string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+func (s *Service) membersWithoutJobs(name string, g *group, busy map[string]bool) (idle, detached []string) {
+	st := s.stripeOf(name)
+	st.mu.Lock()
+	defer st.mu.Unlock()
 	recent := s.Clock() - idleAfterMs
 	for id, x := range g.sessions {
 		switch {
@@ -146,8 +148,9 @@ func (p *Partition) occupies(member string) bool {
 
 // removeActive removes members from a result of hungMembers that have only dropped an answer, and ask for jobs again.
 func (s *Service) removeActive(group string, hung map[string]int64) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	st := s.stripeOf(group)
+	st.mu.Lock()
+	defer st.mu.Unlock()
 	maps.DeleteFunc(hung, func(id string, ms int64) bool {
 		x := s.sessionOf(extensions.Member{Group: group, ID: id})
 		if x == nil || !x.fetchesWhenFree {
