@@ -7,20 +7,21 @@ import (
 
 // The subjects are the tables of report.md.
 const (
-	production = "production"
-	throughput = "throughput"
-	latency    = "latency"
-	footprint  = "footprint"
-	replicated = "replicated"
-	failures   = "failures"
-	groups     = "groups"
-	controller = "controller"
-	txns       = "transactions"
-	queues     = "queues"
-	tiered     = "tiered"
-	mirroring  = "mirror"
-	oldRecords = "old"
-	backlogs   = "backlogs"
+	production   = "production"
+	throughput   = "throughput"
+	latency      = "latency"
+	footprint    = "footprint"
+	replicated   = "replicated"
+	failures     = "failures"
+	groups       = "groups"
+	controller   = "controller"
+	txns         = "transactions"
+	queues       = "queues"
+	tiered       = "tiered"
+	mirroring    = "mirror"
+	oldRecords   = "old"
+	backlogs     = "backlogs"
+	serialShares = "serial"
 )
 
 // stages returns all measurements in the order in which they are made.
@@ -38,6 +39,8 @@ func stages() []stage {
 		})},
 		{measurements: ofThreeNodes()},
 		ofProduction(),
+		{measurements: []measurement{ofLimitedProduction()}},
+		ofSerialShares(),
 		ofOldRecords(),
 		ofBacklogs(),
 		ofTimeSearches(),

@@ -13,6 +13,7 @@ import (
 // Limits are the resources of one process. Zero means no limit.
 type Limits struct {
 	MemoryBytes int // includes the page cache
+	Millicores  int // thousandths of a core
 	// These apply to the disk of the temporary folder. Version 1 of cgroups limits only the writes of flushes.
 	ReadBytesPerSecond, ReadsPerSecond, WritesPerSecond int
 }
@@ -107,6 +108,13 @@ func (groups cgroups) limit(limits Limits) error {
 			return err
 		}
 	}
+	if limits.Millicores > 0 {
+		quota := fmt.Sprint(limits.Millicores * 100) // µs of the default period, 100 ms
+		v1, v2 := cgroupSetting{"cpu.cfs_quota_us", quota}, cgroupSetting{"cpu.max", quota}
+		if err := groups.set("cpu", v1, v2); err != nil {
+			return err
+		}
+	}
 	if limits.MemoryBytes == 0 {
 		return nil
 	}
@@ -121,7 +129,7 @@ func (groups cgroups) set(controller string, v1, v2 cgroupSetting) error {
 		return err
 	}
 	root, setting := "/sys/fs/cgroup/"+controller, v1
-	path := regexp.MustCompile(`(?m)^\d+:` + controller + `:(.*)$`).FindSubmatch(own)
+	path := regexp.MustCompile(`(?m)^\d+:` + controller + `(?:,\w+)*:(.*)$`).FindSubmatch(own)
 	if path == nil {
 		root, setting = "/sys/fs/cgroup", v2
 		path = regexp.MustCompile(`(?m)^0::(.*)$`).FindSubmatch(own)
