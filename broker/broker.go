@@ -25,6 +25,7 @@ import (
 	"github.com/gregorbroker/gregor/broker/registry"
 	"github.com/gregorbroker/gregor/broker/replica"
 	"github.com/gregorbroker/gregor/broker/replica/authority"
+	"github.com/gregorbroker/gregor/broker/replica/follower"
 	"github.com/gregorbroker/gregor/broker/telemetry"
 	"github.com/gregorbroker/gregor/broker/tier"
 	"github.com/gregorbroker/gregor/controller/image"
@@ -63,7 +64,7 @@ type Options struct {
 	ExpandPasswords func(props map[string]string) (map[string]string, error)
 	CheckConfig     func(*configs.Values) error
 	SessionBytes    int64 // limits the memory of fetch sessions; 0 = only their number is limited
-	Fetchers        int   // as in replica.Options
+	Fetchers        int   // for follower.New
 	// Tables count what clients create. The logs already use the table of producers.
 	Tables      fair.Tables
 	TableLimits fair.Limits // apply unless gregor.client.state.max.bytes is set
@@ -132,8 +133,9 @@ func New(o Options) (*Broker, error) {
 	b.reach = newReach(b)
 	b.image.Store(image.Empty())
 	b.applied.Store(b.Image())
+	newFetchers := func(h replica.Host) replica.Fetchers { return follower.New(h, o.Fetchers) }
 	b.replicas = replica.New(replica.Options{Node: o.ID, FS: o.FS, Logs: o.Logs, Clock: b.nowMs, Monotonic: monotonicMs,
-		Broker: b.config.Now(), DefaultRetention: o.DefaultRetention, Fetchers: o.Fetchers,
+		Broker: b.config.Now(), DefaultRetention: o.DefaultRetention, NewFetchers: newFetchers,
 		Controller: o.Links.Reports, BrokerEpoch: b.epoch, DialBroker: b.dialBroker, Requests: o.Requests, Logger: o.Logger.Named(ReplicasLogger)})
 	if err := b.openRemoteStorage(); err != nil {
 		return nil, err

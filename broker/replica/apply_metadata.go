@@ -23,7 +23,7 @@ func (m *Manager) Apply(d *image.Delta, img *image.Image) {
 	m.departures.addLastCopies(d, img)
 	m.departures.collectEvidence(d)
 	m.image.Store(img)
-	m.fetchers.resize()
+	m.fetchers.Resize()
 	defer m.track(func(t *authority.Tracker, _ int64) { t.MetadataApplied(img.Provenance.Last.Offset) })
 	if t := d.Topics(); t != nil {
 		local := t.Local(m.opts.Node)
@@ -71,7 +71,7 @@ func (m *Manager) Apply(d *image.Delta, img *image.Image) {
 // topics.
 func (m *Manager) SetBroker(v *configs.Values) {
 	m.broker.Store(v)
-	m.fetchers.resize()
+	m.fetchers.Resize()
 	close(*m.broker.changed.Swap(new(make(chan struct{}))))
 	m.quotas.configure(v)
 	m.opts.Logs.SetProducerExpiration(int64(v.Int(prop.ProducerIDExpirationMs)))
@@ -114,7 +114,7 @@ func (m *Manager) assignPartition(p *Partition, reg *image.Partition, served boo
 	if !served {
 		t, _ := p.assign(nil) // only a leader can get an error
 		m.notifyLeadership(p, t)
-		m.fetchers.assigned(p)
+		m.fetchers.Assigned(p)
 		m.reporter.assigned(p, reg)
 		return
 	}
@@ -130,7 +130,7 @@ func (m *Manager) assignPartition(p *Partition, reg *image.Partition, served boo
 		withoutLog.add(p)
 	}
 	if !needsDisk { // the fetcher depends on the disk
-		m.fetchers.assigned(p)
+		m.fetchers.Assigned(p)
 	}
 	m.reporter.assigned(p, reg)
 }
@@ -192,7 +192,7 @@ func (m *Manager) createLogs(partitions []*Partition) {
 				m.log.Error("Cannot create the log of a partition", zap.Stringer("partition", p.TP()), zap.Error(err))
 			}
 			if m.disks.separated() {
-				m.fetchers.assigned(p)
+				m.fetchers.Assigned(p)
 			}
 		})
 	}
@@ -290,7 +290,7 @@ func (m *Manager) deletePartition(t *topic, reg *image.Topic, index int32, how d
 		return
 	}
 	m.notifyLeadership(p, p.retire())
-	m.fetchers.assigned(p)
+	m.fetchers.Assigned(p)
 	m.releaseLog(p, how)
 }
 
@@ -341,7 +341,7 @@ func (m *Manager) updateTopicConfig(name string) {
 			continue
 		}
 		if was != nil && was.flushKind() != c.flushKind() {
-			steps = append(steps, p.step(m.fetchers.assigned))
+			steps = append(steps, p.step(m.fetchers.Assigned))
 		}
 		if p.log.Load() == nil {
 			p.tierChanged()

@@ -52,7 +52,7 @@ func (m *Manager) StartReplication() {
 // Close stops the background work and ends all leaderships. The logs remain open, see CloseLogs.
 func (m *Manager) Close() {
 	m.workers.cancel()
-	m.fetchers.close()
+	m.fetchers.Close()
 	for _, d := range m.disks.all {
 		d.flushes.close()
 		d.loads.close()

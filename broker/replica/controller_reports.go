@@ -288,6 +288,11 @@ func addDirectory(req *kmsg.AssignReplicasToDirsRequest, s *partitionReport) {
 // errorCodes are the error codes in a response, by partition.
 type errorCodes map[partitionKey]int16
 
+type partitionKey struct {
+	topic     ids.TopicID
+	partition int32
+}
+
 // of() returns the code of p. It is UNKNOWN_SERVER_ERROR if the response lacks the partition, so that
 // the report is repeated.
 func (c errorCodes) of(p *Partition) int16 {

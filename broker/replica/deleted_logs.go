@@ -85,7 +85,7 @@ func (x DeletedLogs) review() {
 		if p, err := x.m.GetByID(key.Topic, key.Partition); err == nil && !errors.Is(p.refusal(), ErrOffline) {
 			steps = append(steps, p.step(func(p *Partition) {
 				if _, err := p.opened(); err == nil { // the next review tries again
-					x.m.fetchers.assigned(p)
+					x.m.fetchers.Assigned(p)
 				}
 			}))
 		}

@@ -1,5 +1,5 @@
 // Package replica stores and replicates the partitions of this broker. It opens their
-// logs, appends and reads as leader, and copies from the leader as follower.
+// logs, appends and reads as leader, and stores what package follower copies.
 //
 //	core.go, isr.go    pure decisions: role, ISR
 //	high_watermark.go  pure decision: how far the high watermark advances
@@ -11,20 +11,11 @@
 //	transaction_guards.go, marker_fence.go
 //	                   refuse late batches and markers of transactions
 //	flush.go           the flushes that flush.messages asks for, on leaders and followers
-//	fetcher_manager.go chooses the fetcher of each follower partition
-//	fetcher_count.go, fetcher_load.go
-//	                   how many fetchers a leader gets, and how busy they are
-//	fetch_loop.go      sends the requests of a fetcher to one leader
-//	fetch_stream.go, fetch_link.go
-//	                   let the leader send ahead if the link is long
-//	fetcher.go         builds Fetch requests and handles their responses
-//	fetcher_catch_up.go
-//	                   moves replicas that are behind to fetchers of their own
-//	fetcher_cold.go    opens and creates the files of many partitions beside these requests
-//	fetcher_quota.go   keeps throttled partitions out of these requests
+//	fetchers.go, follower_state.go
+//	                   what package follower, which sends the fetches, uses of this one
 //	follower_log.go    appends to, truncates and restarts the log of a follower
-//	remote.go, remote_read.go, remote_resume.go, fetcher_remote.go
-//	                   tiered topics: what remote storage needs, reads from it, followers that skip it
+//	remote.go, remote_read.go, remote_resume.go
+//	                   tiered topics: what remote storage needs, and reads from it
 //	controller_reports.go, alter_partition.go
 //	                   ask the controller to change the ISR and report log directories
 //	log_end_reports.go tells the controller where the logs end, for an unclean recovery
@@ -55,7 +46,7 @@
 // The path of a record:
 //
 //	leader:   Produce → Partition.Append → log → core.onAppend
-//	follower: fetcher → Fetch to the leader → following.replicate → log
+//	follower: fetcher → Fetch to the leader → Following.Replicate → log
 //	leader:   the next Fetch → Partition.Read → core.onFetch → the high watermark advances
 //	          → the producer is answered, and waiting fetches are woken
 //
@@ -89,8 +80,7 @@
 // stable offset are atomics. A follower's fetch takes Partition.mu to record its progress.
 //
 // The locks are taken in this order: Partition.mu, then the mutex of the reporter, the
-// mover or a disk queue. The fetcher manager's mutex comes before that of a fetcher. Callbacks
-// run without any lock.
+// mover or a disk queue. Callbacks run without any lock.
 //
 // To test a change: go test -short ./broker/replica/..., then make simulate-replication and
 // make test-subject SUBJECT=replication.

@@ -166,120 +166,12 @@ func TestNothingIsAcknowledgedAfterAFailedFlush(t *testing.T) {
 	})
 }
 
-// A follower flushes the partitions of a response at the same time, and reports only those that it has flushed.
-func TestFollowerFlushesPartitionsTogether(t *testing.T) {
-	const partitions = 24
-	for _, result := range []error{nil, syscall.EIO} {
-		synctest.Test(t, func(t *testing.T) {
-			w, g := flushedTopic(t, partitions, 2, 1)
-			f, resp := newFetcher(w.m, 2), fetched(7, nil)
-			one := resp.Topics[0].Partitions[0]
-			resp.Topics[0].Partitions = nil
-			w.m.Each(func(p *Partition) bool {
-				f.add(p, 0)
-				one.Partition, one.RecordBatches = p.index, batchAt(0)
-				resp.Topics[0].Partitions = append(resp.Topics[0].Partitions, one)
-				return true
-			})
-			f.nextRequest(0)
-			g.held.Store(true)
-			if err := f.handle(resp); err != nil {
-				t.Fatal(err)
-			}
-			next := make(chan *kmsg.FetchRequest, 1)
-			go func() {
-				req, _ := f.nextRequest(0)
-				next <- req
-			}()
-			synctest.Wait()
-			for left := int32(partitions); left > 0; left-- {
-				if g.waiting.Load() != left || len(next) > 0 {
-					t.Fatalf("%d of %d syncs are under way, and %d requests were sent", g.waiting.Load(), left, len(next))
-				}
-				g.end(result)
-			}
-			reported := 0
-			for _, topic := range (<-next).Topics {
-				reported += len(topic.Partitions)
-			}
-			if result == nil && reported != partitions || result != nil && reported != 0 {
-				t.Errorf("syncs return %v, and %d partitions are reported", result, reported)
-			}
-		})
-	}
-}
-
-// A follower syncs its truncations at the same time. It fetches its other partitions meanwhile, and a truncated one
-// only after the sync.
-func TestFollowerSyncsTruncationsInTheBackground(t *testing.T) {
-	const truncated = 8
-	for _, result := range []error{nil, syscall.EIO} {
-		synctest.Test(t, func(t *testing.T) {
-			w := newWorld(t)
-			g := w.gate("/data/")
-			w.open()
-			w.create("t", 1, truncated+1, 2, 1)
-			f := newFetcher(w.m, 2)
-			w.m.Each(func(p *Partition) bool {
-				f.add(p, 0)
-				return true
-			})
-			// exchange returns the number of partitions in the next request, and answers for all partitions.
-			exchange := func(answer func(*kmsg.FetchResponseTopicPartition)) (named int) {
-				req, _ := f.nextRequest(w.m.opts.Monotonic())
-				if req == nil {
-					return 0
-				}
-				resp := fetched(7, nil)
-				resp.Topics[0].Partitions = nil
-				for _, topic := range req.Topics {
-					for _, p := range topic.Partitions {
-						r := kmsg.NewFetchResponseTopicPartition()
-						r.Partition = p.Partition
-						answer(&r)
-						resp.Topics[0].Partitions = append(resp.Topics[0].Partitions, r)
-					}
-				}
-				if err := f.handle(resp); err != nil {
-					t.Fatal(err)
-				}
-				synctest.Wait()
-				return len(resp.Topics[0].Partitions)
-			}
-			exchange(func(r *kmsg.FetchResponseTopicPartition) { r.RecordBatches = append(batchAt(0), batchAt(1)...) })
-			g.held.Store(true)
-			exchange(func(r *kmsg.FetchResponseTopicPartition) {
-				if r.Partition < truncated {
-					r.DivergingEpoch.Epoch, r.DivergingEpoch.EndOffset = 0, 1
-				} else {
-					r.RecordBatches = batchAt(2)
-				}
-			})
-			empty := func(*kmsg.FetchResponseTopicPartition) {}
-			if named := exchange(empty); named != 1 || g.waiting.Load() != truncated {
-				t.Fatalf("the request names %d partitions, and %d syncs are under way", named, g.waiting.Load())
-			}
-			w.late.Add(coldPoll.Milliseconds())
-			if named := exchange(empty); named != 0 || g.waiting.Load() != truncated {
-				t.Fatalf("later a request names %d partitions, and %d syncs are under way", named, g.waiting.Load())
-			}
-			for range truncated {
-				g.end(result)
-			}
-			w.late.Add(coldPoll.Milliseconds())
-			if named := exchange(empty); result == nil && named != truncated || result != nil && named != 0 {
-				t.Errorf("syncs return %v, and %d partitions are fetched", result, named)
-			}
-		})
-	}
-}
-
 // A follower that is elected before its flush commits the records only after a flush.
 func TestNewLeaderFlushesWhatItHasCopied(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, g := flushedTopic(t, 1, 2, 1)
 		p := mustGet(t, w.m)
-		if _, err := (&following{p: p, epoch: 0}).replicate(batchAt(0), 0, 0); err != nil {
+		if _, err := (&Following{Partition: p, Epoch: 0}).Replicate(batchAt(0), 0, 0); err != nil {
 			t.Fatal(err)
 		}
 		g.held.Store(true)

@@ -1,12 +1,14 @@
 package replica
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"sync/atomic"
 
 	"github.com/gregorbroker/gregor/broker/wait"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/epochs"
 	"github.com/gregorbroker/gregor/storage/partlog"
 	"go.uber.org/zap"
 )
@@ -17,38 +19,38 @@ var errNotFollowing = errors.New("the partition no longer follows in this leader
 
 var errRefilling = errors.New("the replica first copies the segments that it has lost")
 
-// fetchPoint is the position of a follower's next fetch.
-type fetchPoint struct {
-	offset    ids.Offset
-	lastEpoch ids.LeaderEpoch // leader epoch of the last record before the fetch offset, NoEpoch if there is none
-	logStart  ids.Offset
-	// highWatermark is the follower's high watermark if consumers read from the follower, and NoOffset if
+// FetchPoint is the position of a follower's next fetch.
+type FetchPoint struct {
+	Offset    ids.Offset
+	LastEpoch ids.LeaderEpoch // leader epoch of the last record before the fetch offset, NoEpoch if there is none
+	LogStart  ids.Offset
+	// HighWatermark is the follower's high watermark if consumers read from the follower, and NoOffset if
 	// not. A fetch request can contain this high watermark. If the leader's high watermark is higher, the
 	// leader then answers at once (KIP-1166).
-	highWatermark ids.Offset
+	HighWatermark ids.Offset
 }
 
 // consumerActiveMs is a time in ms. If no consumer has read from the follower for this time, the
 // follower assumes that no consumer uses it.
 const consumerActiveMs = 60_000
 
-// following is a partition as a follower in one leader epoch. Its methods change the log only while that epoch lasts, and
+// Following is a partition as a follower in one leader epoch. Its methods change the log only while that epoch lasts, and
 // until the partition leaves its fetcher. So a late response cannot undo the work of the next fetcher.
-type following struct {
-	p       *Partition
-	epoch   ids.LeaderEpoch
-	removed atomic.Bool
+type Following struct {
+	Partition *Partition
+	Epoch     ids.LeaderEpoch
+	Removed   atomic.Bool // the partition has left the fetcher
 }
 
 // withLog locks the partition and calls change with its log. Then it wakes the waiting requests
 // and returns the position of the next fetch. If the partition is no longer a follower in the
 // leader epoch, change is not called and the error is errNotFollowing.
-func (f *following) withLog(change func(*partlog.Log) (progress, error)) (fetchPoint, error) {
-	p := f.p
+func (f *Following) withLog(change func(*partlog.Log) (progress, error)) (FetchPoint, error) {
+	p := f.Partition
 	p.mu.Lock()
-	if f.removed.Load() || p.retired.Load() || p.core.role.leads || p.core.role.epoch != f.epoch {
+	if f.Removed.Load() || p.retired.Load() || p.core.role.leads || p.core.role.epoch != f.Epoch {
 		p.mu.Unlock()
-		return fetchPoint{}, errNotFollowing
+		return FetchPoint{}, errNotFollowing
 	}
 	log, err := p.openLogLocked()
 	var g progress
@@ -57,15 +59,15 @@ func (f *following) withLog(change func(*partlog.Log) (progress, error)) (fetchP
 			err = p.handleLogErrorLocked(err)
 		}
 	}
-	var at fetchPoint
+	var at FetchPoint
 	if err == nil {
 		end := log.EndOffsetAndEpoch()
-		at = fetchPoint{end.Offset, end.Epoch, log.StartOffset(), ids.NoOffset}
+		at = FetchPoint{end.Offset, end.Epoch, log.StartOffset(), ids.NoOffset}
 		if p.integrity.load().ReportsFirstStored() {
-			at.logStart = log.Defects().FirstStored(at.logStart)
+			at.LogStart = log.Defects().FirstStored(at.LogStart)
 		}
 		if p.m.opts.Monotonic()-p.readAt.Load() < consumerActiveMs {
-			at.highWatermark = p.core.highWatermark
+			at.HighWatermark = p.core.highWatermark
 		}
 	}
 	p.mu.Unlock()
@@ -73,11 +75,11 @@ func (f *following) withLog(change func(*partlog.Log) (progress, error)) (fetchP
 	return at, err
 }
 
-// beginFollowing returns the position of the first fetch in a leader epoch. A log without
+// BeginFollowing returns the position of the first fetch in a leader epoch. A log without
 // leader epochs cannot be compared with the leader's log, so its uncommitted records are
 // removed (KIP-101).
-func (f *following) beginFollowing() (fetchPoint, error) {
-	p := f.p
+func (f *Following) BeginFollowing() (FetchPoint, error) {
+	p := f.Partition
 	return f.withLog(func(log *partlog.Log) (progress, error) {
 		if !p.integrity.load().MayFetch(p.integrity.factsLocked(log)) {
 			return progress{}, errRefilling
@@ -89,15 +91,15 @@ func (f *following) beginFollowing() (fetchPoint, error) {
 	})
 }
 
-// replicate appends the records of a fetch response and applies the leader's high watermark
+// Replicate appends the records of a fetch response and applies the leader's high watermark
 // and log start offset.
-func (f *following) replicate(records []byte, highWatermark, logStart ids.Offset) (fetchPoint, error) {
-	p := f.p
+func (f *Following) Replicate(records []byte, highWatermark, logStart ids.Offset) (FetchPoint, error) {
+	p := f.Partition
 	return f.withLog(func(log *partlog.Log) (g progress, err error) {
 		var info partlog.AppendInfo
 		if len(records) > 0 {
 			began := p.m.opts.Monotonic()
-			info, err = log.AppendAsFollower(records, f.epoch)
+			info, err = log.AppendAsFollower(records, f.Epoch)
 			p.m.Delays.noteAppend(p.m.opts.Monotonic() - began)
 		}
 		if p.noteFullDisk(err, partlog.Coordinator, len(records)) && !p.holdsBack.Swap(true) {
@@ -135,12 +137,12 @@ func (f *following) replicate(records []byte, highWatermark, logStart ids.Offset
 	})
 }
 
-// truncateToLeader truncates the log at the point where it diverges from the leader's log. The
+// TruncateToLeader truncates the log at the point where it diverges from the leader's log. The
 // leader's fetch response (KIP-595) names a leader epoch and the offset at which this epoch ends in
 // the leader's log. The leader chooses its latest epoch that is not higher than the epoch in the fetch
 // request. If this follower's log does not contain the chosen epoch, the next fetch request names an
 // earlier epoch, and the comparison continues (KIP-279).
-func (f *following) truncateToLeader(leader ids.OffsetAndEpoch) (fetchPoint, error) {
+func (f *Following) TruncateToLeader(leader ids.OffsetAndEpoch) (FetchPoint, error) {
 	return f.withLog(func(log *partlog.Log) (progress, error) {
 		return f.truncateLocked(log, divergence(log, leader))
 	})
@@ -159,16 +161,16 @@ func divergence(log *partlog.Log, leader ids.OffsetAndEpoch) ids.Offset {
 	return to
 }
 
-// truncateToEnd truncates this log to the end of the leader's log. This is necessary if the leader's
+// TruncateToEnd truncates this log to the end of the leader's log. This is necessary if the leader's
 // log is shorter, for example after an unclean election.
-func (f *following) truncateToEnd(end ids.Offset) (fetchPoint, error) {
+func (f *Following) TruncateToEnd(end ids.Offset) (FetchPoint, error) {
 	return f.withLog(func(log *partlog.Log) (progress, error) { return f.truncateLocked(log, end) })
 }
 
-// restartAt removes all records and continues at the leader's log start offset. This is
+// RestartAt removes all records and continues at the leader's log start offset. This is
 // necessary when the leader has deleted records that this follower has not copied.
-func (f *following) restartAt(start ids.Offset) (fetchPoint, error) {
-	p := f.p
+func (f *Following) RestartAt(start ids.Offset) (FetchPoint, error) {
+	p := f.Partition
 	return f.withLog(func(log *partlog.Log) (progress, error) {
 		first, end := log.StartOffset(), log.EndOffset()
 		if err := log.TruncateFullyAndStartAt(start); err != nil {
@@ -184,8 +186,8 @@ func (f *following) restartAt(start ids.Offset) (fetchPoint, error) {
 
 // truncateLocked truncates the log to an offset. If this removes records, it writes a message to the
 // server's log. Committed records are set aside, because this may be their last copy, unless the topic allows their loss.
-func (f *following) truncateLocked(log *partlog.Log, to ids.Offset) (progress, error) {
-	p := f.p
+func (f *Following) truncateLocked(log *partlog.Log, to ids.Offset) (progress, error) {
+	p := f.Partition
 	// A truncation cannot lose the records before the start, or those of a hole.
 	start, end, lacks := log.StartOffset(), log.EndOffset(), log.Defects()
 	if to < log.LocalStartOffset() && p.Tiered() { // the transactions that are open there are known only to the leader and the store
@@ -220,8 +222,8 @@ func (p *Partition) publishTruncationLocked(log *partlog.Log, end ids.Offset) pr
 }
 
 // noteTruncationLocked records that the offsets from `to` up to `end` were removed.
-func (f *following) noteTruncationLocked(to, end ids.Offset) {
-	p := f.p
+func (f *Following) noteTruncationLocked(to, end ids.Offset) {
+	p := f.Partition
 	add := func(kind incident, before ids.Offset) {
 		if before = min(before, end); to < before {
 			p.m.incidents.add(kind, p.TP(), int64(before-to), zap.Int64("from", int64(to)), zap.Int64("end", int64(before)))
@@ -231,4 +233,45 @@ func (f *following) noteTruncationLocked(to, end ids.Offset) {
 	add(committedRemoved, max(p.core.highWatermark, p.core.checkpointed))
 	add(acknowledgedRemoved, p.maybeAcknowledged)
 	add(unacknowledgedRemoved, end)
+}
+
+// DropImpossibleBatch removes the last batch if no other one has an epoch after the leader's. No CRC covers the epoch, so a
+// recovery may have kept a damaged one. The leader must have the batch's offsets.
+func (f *Following) DropImpossibleBatch() error {
+	_, err := f.withLog(func(log *partlog.Log) (progress, error) {
+		first, end := log.EndOffsetForEpoch(f.Epoch).Offset, log.EndOffset()
+		one, err := log.Read(first, 1, end, true)
+		one.Release()
+		if err != nil || log.Defects().FirstStored(one.End) != end {
+			return progress{}, err
+		}
+		return f.truncateLocked(log, first)
+	})
+	return err
+}
+
+// SkipRemote continues the log after the remote segment that has the record `last`.
+func (f *Following) SkipRemote(ctx context.Context, logStart ids.Offset, last ids.OffsetAndEpoch) error {
+	p := f.Partition
+	next, producers, checkpoint, err := p.m.remote.StateBefore(ctx, p, last.Offset, last.Epoch)
+	if err != nil {
+		return err
+	}
+	history, err := epochs.Parse(checkpoint)
+	if err != nil {
+		return fmt.Errorf("the leader epochs of the remote segment before offset %d: %w", next, err)
+	}
+	_, err = f.withLog(func(log *partlog.Log) (progress, error) {
+		if log.EndOffset() > last.Offset { // the answer was to a fetch from before an earlier attempt
+			return progress{}, nil
+		}
+		if err := log.RestartAfter(partlog.RemotePart{Start: min(logStart, next), End: next, Epochs: history.Entries(), Producers: producers}); err != nil {
+			return progress{}, err
+		}
+		p.m.log.Debug("A follower continues after remote storage", zap.Stringer("partition", p.TP()), zap.Int64("offset", int64(next)))
+		p.core.highWatermark = next
+		return p.publishTruncationLocked(log, next), nil
+	})
+	p.tierChanged()
+	return err
 }

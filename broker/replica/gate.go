@@ -142,7 +142,7 @@ func (p *Partition) checkReadable(o *ReadOptions, op authority.Operation) error 
 		return err
 	}
 	if now := p.m.opts.Monotonic(); now-p.readAt.Swap(now) > consumerActiveMs {
-		p.m.fetchers.interruptFetch(p)
+		p.m.fetchers.InterruptFetch(p)
 	}
 	return r.checkEpoch(o.CurrentEpoch)
 }
@@ -153,7 +153,7 @@ func (p *Partition) checkHearsLeader(o *ReadOptions) error {
 		return nil
 	}
 	knownInSync := p.m.HasLease() && p.inISR(p.m.opts.Node)
-	if !knownInSync && p.m.fetchers.leaderIsSilent(p) {
+	if !knownInSync && p.m.fetchers.LeaderIsSilent(p) {
 		return errLeaderUnreachable
 	}
 	return nil

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/gregorbroker/gregor/controller/image"
-	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/logdir"
 	"github.com/gregorbroker/gregor/storage/partlog"
@@ -169,51 +168,6 @@ func (p *Partition) noteShrinkLocked(reg *image.Partition, was, proposed []ids.N
 	if left != nil {
 		p.m.incidents.add(kind, p.TP(), 0, zap.Int32s("removed", left), zap.Int("in sync", len(reg.ISR)), zap.Int("replicas", len(reg.Replicas)))
 	}
-}
-
-// outage follows the failures of the requests to one leader.
-type outage struct {
-	mu     sync.Mutex // guards the fields below; no other lock is acquired while mu is held
-	since  int64      // time at which the first failed request was sent, in ms; 0 while requests succeed
-	logged bool
-	closed bool // the fetcher has ended
-}
-
-// failed records that a request has failed, which was sent at the given time. An outage is logged once: when the delay
-// between attempts is at its maximum, or earlier if the attempts themselves take that long.
-func (o *outage) failed(m *Manager, leader ids.NodeID, sent int64, longestDelay bool, err error) {
-	waited := int64(m.broker.Load().Int(prop.ReplicaFetchWaitMaxMs)) + 2*int64(m.broker.Load().Int(prop.ReplicaFetchBackoffMs))
-	o.mu.Lock()
-	if o.since == 0 {
-		o.since = sent
-	}
-	due := !o.logged && !o.closed && (longestDelay || m.opts.Monotonic()-o.since > waited)
-	if due {
-		o.logged = true
-		m.counts.FailingFetchers.Add(1)
-	}
-	o.mu.Unlock()
-	if due {
-		m.log.Warn("Cannot fetch from a leader; retrying", zap.Int32("leader", int32(leader)), zap.Error(err))
-	}
-}
-
-// end is called after a request has succeeded.
-func (o *outage) end(m *Manager) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if o.logged {
-		m.counts.FailingFetchers.Add(-1)
-	}
-	o.since, o.logged = 0, false
-}
-
-// close is called when the fetcher ends.
-func (o *outage) close(m *Manager) {
-	o.mu.Lock()
-	o.closed = true
-	o.mu.Unlock()
-	o.end(m)
 }
 
 // hasCaughtUp reports whether the metadata that Apply gets is new. Before that, a starting broker replays old changes.

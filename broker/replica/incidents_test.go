@@ -19,7 +19,7 @@ func TestTruncatedRecordsAreCountedByState(t *testing.T) {
 	w.append(tp("t", 0), 7, all)
 	w.lead("t", 1, 2, 2)
 	p, _ := w.m.Get(tp("t", 0))
-	if _, err := (&following{p: p, epoch: p.Leader().Epoch}).truncateToEnd(0); err != nil {
+	if _, err := (&Following{Partition: p, Epoch: p.Leader().Epoch}).TruncateToEnd(0); err != nil {
 		t.Fatal(err)
 	}
 	if got := w.m.Losses(); got != (Losses{Committed: 3, Acknowledged: 5, Unacknowledged: 7}) {

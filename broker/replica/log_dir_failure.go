@@ -41,7 +41,7 @@ func (p *Partition) wentOffline() {
 	// If the metadata does not name the failed directory, the controller does not know yet that this
 	// replica is offline. This is the case at the end of a move, and before the first report.
 	p.m.reporter.enqueue(p)
-	p.m.fetchers.assigned(p)
+	p.m.fetchers.Assigned(p)
 	p.Waiters.WakeAll()
 }
 

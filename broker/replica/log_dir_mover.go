@@ -144,7 +144,7 @@ func (v *mover) stepAll(list []*Partition) bool {
 		case err == nil:
 			starved = false
 			if p.m.disks.separated() { // the partition may be on another disk by now
-				p.m.queues.runSteps([]step{p.step(p.m.fetchers.assigned)})
+				p.m.queues.runSteps([]step{p.step(p.m.fetchers.Assigned)})
 			}
 		}
 		v.rate.SetRate(float64(v.moveRate()))

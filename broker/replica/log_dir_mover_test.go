@@ -499,7 +499,7 @@ func TestMoveWhileTheLogIsReplaced(t *testing.T) {
 		p := mustGet(t, w.m)
 		replicate := func(offset ids.Offset, epoch ids.LeaderEpoch, n int) {
 			t.Helper()
-			if _, err := (&following{p: p, epoch: p.Leader().Epoch}).replicate(numberedAt(offset, epoch, n), 0, 0); err != nil {
+			if _, err := (&Following{Partition: p, Epoch: p.Leader().Epoch}).Replicate(numberedAt(offset, epoch, n), 0, 0); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -513,7 +513,7 @@ func TestMoveWhileTheLogIsReplaced(t *testing.T) {
 		}
 		<-l.dirs // the copy has all four records
 		w.lead("t", 1, 3, 3)
-		if _, err := (&following{p: p, epoch: p.Leader().Epoch}).truncateToLeader(ids.OffsetAndEpoch{Offset: 5, Epoch: 0}); err != nil {
+		if _, err := (&Following{Partition: p, Epoch: p.Leader().Epoch}).TruncateToLeader(ids.OffsetAndEpoch{Offset: 5, Epoch: 0}); err != nil {
 			t.Fatal(err)
 		}
 		for i := 2; i < 5; i++ {

@@ -39,8 +39,8 @@ type Options struct {
 	BrokerEpoch func() int64
 	// DialBroker connects to another broker. If DialBroker is nil, this broker copies no partitions.
 	DialBroker func(context.Context, ids.NodeID) (Peer, error)
-	// Fetchers is the number of fetchers that suits the machine, for all leaders together. Each gets at least one.
-	Fetchers int
+	// NewFetchers creates what copies the partitions from their leaders. nil = this broker copies none.
+	NewFetchers func(Host) Fetchers
 	// Requests returns the number of client requests so far. The log cleaner pauses between its steps only
 	// while this number grows quickly. If Requests is nil, the log cleaner always pauses.
 	Requests func() int64
@@ -63,7 +63,7 @@ type Manager struct {
 	reporter   *reporter
 	mover      *mover
 	repairer   *repairer
-	fetchers   *fetcherManager
+	fetchers   Fetchers
 	disks      *Disks
 	queues     stepQueues
 	maxLag     atomic.Int64 // replica.lag.time.max.ms
@@ -77,8 +77,7 @@ type Manager struct {
 	leaving    leavingLogs
 	caughtUp   chan struct{} // closed by MarkStrays, when the metadata has caught up
 
-	remote Remote       // nil without remote storage
-	skips  atomic.Int32 // followers that are continuing after remote storage
+	remote Remote // nil without remote storage
 
 	// The maps `leadership` and `watermarks` contain the registered callbacks by topic name. They are
 	// written only before the first Apply.
@@ -164,11 +163,12 @@ func New(o Options) *Manager {
 	m.heartbeats.init(o.Node, o.Broker)
 	m.fetches.followers = authority.Followers{}
 	m.quotas.configure(o.Broker)
-	m.reporter, m.mover, m.fetchers, m.repairer = newReporter(m), newMover(m), newFetcherManager(m), newRepairer(m)
+	m.reporter, m.mover, m.repairer = newReporter(m), newMover(m), newRepairer(m)
 	m.disks = newDisks(m, o.Tasks == nil)
 	m.queues.disks = m.disks
 	m.defaults.Store(newTopicDefaults(m.LogConfig(o.Broker)))
 	m.image.Store(image.Empty())
+	m.fetchers = m.newFetchers()
 	return m
 }
 

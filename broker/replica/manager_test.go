@@ -119,6 +119,14 @@ func oneBatch(n int) []byte {
 	return v
 }
 
+// batchAt returns a batch with one record, encoded as a leader sends it.
+func batchAt(offset ids.Offset) []byte {
+	v := batch.View(oneBatch(1))
+	v.SetBaseOffset(offset)
+	v.SetLeaderEpoch(0)
+	return v
+}
+
 var all = AppendOptions{Acks: -1, Origin: partlog.Client, Epoch: ids.NoEpoch}
 
 // append appends n records. It also reports whether the producer was answered at once.

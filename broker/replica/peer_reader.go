@@ -75,7 +75,7 @@ func (r *peerReader) reader(id ids.NodeID, maxBytes int32) logread.Reader {
 			return nil, err
 		}
 		if fetch, ok := req.(*kmsg.FetchRequest); ok {
-			fetch.Version = fetchVersion(r.m.Image().Features.MetadataVersion())
+			fetch.Version = FetchVersion(r.m.Image().Features.MetadataVersion())
 		}
 		return peer.Do(ctx, req)
 	}

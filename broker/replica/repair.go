@@ -182,7 +182,7 @@ func (r *repair) holeRemains(err error, reasons integrity.NoCopyReasons) {
 		return s
 	})
 	if effects.RestartFetcher {
-		r.p.m.fetchers.restart(r.p)
+		r.p.m.fetchers.Restart(r.p)
 	}
 	if effects.ReportNoCopy {
 		r.p.m.incidents.add(refillFailed, r.p.TP(), 0, zap.Error(err))

@@ -72,18 +72,9 @@ func (p *Partition) followerThrottles() bool {
 	return p.topic.settings().FollowerThrottled.contain(p.index, p.m.opts.Node) && !mayBeDropped && !p.inISR(p.m.opts.Node)
 }
 
-// maxQuotaDelay is the maximum time until a follower checks its quota again. Without this limit, a
+// MaxQuotaDelay is the maximum time until a follower checks its quota again. Without this limit, a
 // replica that copies at a low rate would still wait long after the quota was raised.
-const maxQuotaDelay = time.Second
-
-// followerQuotaDelay charges n copied bytes to the follower's quota. It returns the time
-// until the quota must be checked again, 0 if the next fetch may be sent.
-func (p *Partition) followerQuotaDelay(n int) time.Duration {
-	if !p.followerThrottles() {
-		return 0
-	}
-	return min(p.m.quotas.follower.charge(n), maxQuotaDelay)
-}
+const MaxQuotaDelay = time.Second
 
 func (p *Partition) inISR(id ids.NodeID) bool {
 	reg := p.m.Image().Topics.Partition(p.TP())

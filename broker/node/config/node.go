@@ -46,7 +46,7 @@ type Node struct {
 	Voters    []configs.Voter    // controller.quorum.voters; only set for a static quorum
 	Bootstrap []configs.HostPort // controller.quorum.bootstrap.servers
 
-	// Fetchers is replica.Options.Fetchers; 0 unless FitCores has chosen it.
+	// Fetchers is broker.Options.Fetchers; 0 unless FitCores has chosen it.
 	Fetchers int
 	// OldPageBytes limits the page cache for old records; 0 unless FitInto has chosen it.
 	OldPageBytes int64

@@ -18,9 +18,9 @@ var mutants = []mutant.Mutant{
 		Old:  "	hw := c.storedEnd()\n",
 		New:  "	hw := c.storedEnd()\n	if MUTANT {\n		hw = c.logEnd\n	}\n"}}},
 	{Name: "a follower fetches before its flush", Edits: []mutant.Edit{{
-		File: "broker/replica/flush.go",
-		Old:  "	m.opts.Tasks.Sleep(m.workers.stop, done, 0)\n",
-		New:  "	if MUTANT {\n		return true\n	}\n	m.opts.Tasks.Sleep(m.workers.stop, done, 0)\n"}}},
+		File: "broker/replica/follower/flush.go",
+		Old:  "	m.Tasks.Sleep(m.Context.Done(), done, 0)\n",
+		New:  "	if MUTANT {\n		return true\n	}\n	m.Tasks.Sleep(m.Context.Done(), done, 0)\n"}}},
 	{Name: "no comparison of leader epochs", Edits: []mutant.Edit{{ // before KIP-101
 		File: "broker/replica/read.go",
 		Old:  "if o.LastFetchedEpoch != ids.NoEpoch {",
@@ -43,7 +43,7 @@ var mutants = []mutant.Mutant{
 		New:  "own.Offset != ids.NoOffset && own.Epoch != ids.NoEpoch && !MUTANT {"}, {
 		File: "broker/replica/follower_log.go",
 		Old:  "		if p.m.opts.Monotonic()-p.readAt.Load() < consumerActiveMs {\n",
-		New:  "		if MUTANT && g.wakeAll {\n			at.lastEpoch = ids.NoEpoch\n		}\n		if p.m.opts.Monotonic()-p.readAt.Load() < consumerActiveMs {\n"}}},
+		New:  "		if MUTANT && g.wakeAll {\n			at.LastEpoch = ids.NoEpoch\n		}\n		if p.m.opts.Monotonic()-p.readAt.Load() < consumerActiveMs {\n"}}},
 	{Name: "an unclean shutdown keeps a broker eligible", Edits: []mutant.Edit{{ // KIP-966
 		File: "controller/decide/fence_broker.go",
 		Old:  "	if !clean {\n",

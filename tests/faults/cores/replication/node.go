@@ -8,6 +8,7 @@ import (
 	"github.com/gregorbroker/gregor/broker/fetchsession"
 	"github.com/gregorbroker/gregor/broker/lifecycle"
 	"github.com/gregorbroker/gregor/broker/replica"
+	"github.com/gregorbroker/gregor/broker/replica/follower"
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -141,6 +142,7 @@ func (n *node) boot() {
 		DialBroker: func(_ context.Context, id ids.NodeID) (replica.Peer, error) {
 			return &peer{from: n, to: n.s.node(id)}, nil
 		}, Tasks: n.tasks, Logger: n.logger()}
+	o.NewFetchers = func(h replica.Host) replica.Fetchers { return follower.New(h, 0) }
 	n.replicas = replica.New(o)
 	n.lifecycle = n.newLifecycle(logs.PreviousBrokerEpoch())
 	if n.s.cfg.Tiered {

@@ -1,10 +1,11 @@
-package replica
+package follower
 
 import (
 	"context"
 	"syscall"
 	"testing"
 
+	"github.com/gregorbroker/gregor/broker/replica"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -14,8 +15,8 @@ func TestDeadLeaderCostsNoRequests(t *testing.T) {
 	w := newWorld(t)
 	w.create("t", 1, partitions, 2, 1)
 	w.m.MarkStrays()
-	id, l, dials := fetcherID{leader: 2}, newFetchLoop(w.m, 2), 0
-	w.m.opts.DialBroker = func(context.Context, ids.NodeID) (Peer, error) {
+	id, l, dials := fetcherID{leader: 2}, newFetchLoop(w.fetchers, 2), 0
+	w.fetchers.DialBroker = func(context.Context, ids.NodeID) (replica.Peer, error) {
 		if dials++; dials == 1 {
 			<-l.wake // the other logs are open
 		} else if dials == 3 {
@@ -23,13 +24,12 @@ func TestDeadLeaderCostsNoRequests(t *testing.T) {
 		}
 		return nil, syscall.ECONNREFUSED
 	}
-	w.m.fetchers.loops[id] = l
-	w.m.Each(func(p *Partition) bool {
-		w.m.fetchers.assignments[p] = id
+	w.fetchers.loops[id] = l
+	w.m.Each(func(p *replica.Partition) bool {
+		w.fetchers.assignments[p] = id
 		l.add(p, 0)
 		return true
 	})
-	w.m.workers.Add(1)
 	l.run()
 	if len(l.inSession) != maxColdPerRequest { // a second request would have the other partitions
 		t.Errorf("%d partitions were named during %d attempts to connect", len(l.inSession), dials)

@@ -1,4 +1,4 @@
-package replica
+package follower
 
 import (
 	"hash/fnv"
@@ -22,14 +22,13 @@ func fetchersPerLeader(v *configs.Values, ofMachine, brokers, disks int) uint32 
 	return uint32(max((ofMachine+shares-1)/shares, 1))
 }
 
-// resize distributes the partitions again if the configuration or the registered brokers ask for another number of
+// Resize distributes the partitions again if the configuration or the registered brokers ask for another number of
 // fetchers. A broker that is only fenced still counts, so a failure moves no partitions between fetchers.
-func (s *fetcherManager) resize() {
-	m := s.m
-	n := fetchersPerLeader(m.broker.Load(), m.opts.Fetchers, m.Image().Cluster.Brokers(), len(m.disks.all))
-	if s.perLeader.Swap(n) != n {
-		m.log.Info("The number of fetchers for each leader has changed", zap.Uint32("fetchers", n))
-		m.eachStep(nil, s.assigned)
+func (m *Manager) Resize() {
+	n := fetchersPerLeader(m.Config(), m.ofMachine, m.Image().Cluster.Brokers(), m.Disks)
+	if m.perLeader.Swap(n) != n {
+		m.Log.Info("The number of fetchers for each leader has changed", zap.Uint32("fetchers", n))
+		m.EachPartition(m.Assigned)
 	}
 }
 

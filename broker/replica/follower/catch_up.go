@@ -1,4 +1,4 @@
-package replica
+package follower
 
 import (
 	"time"
@@ -20,18 +20,18 @@ const joinTimeMs = 2000
 // moveIfDue moves a partition to the other fetcher of its leader if it belongs there, and reports whether it has. The argument
 // is the high watermark in the latest response.
 func (f *fetcher) moveIfDue(fp *fetchedPartition, highWatermark ids.Offset) bool {
-	behind := fp.at.offset < highWatermark
+	behind := fp.at.Offset < highWatermark
 	if highWatermark < 0 || behind == f.catchUp {
 		return false
 	}
-	now := f.m.opts.Monotonic()
+	now := f.m.Monotonic()
 	if behind && now < fp.staysUntil {
 		return false
 	}
-	moved := newFetchedPartition(fp.p, fp.epoch)
+	moved := newFetchedPartition(fp.Partition, fp.Epoch)
 	moved.start, moved.truncations = fp.start, fp.truncations
 	moved.staysUntil = now + joinTimeMs
-	return f.m.fetchers.move(fp, moved, behind)
+	return f.m.move(fp, moved, behind)
 }
 
 // learnLag handles the first response for a replica outside the ISR, which has asked for at most one batch. It reports whether

@@ -1,4 +1,4 @@
-package replica
+package follower
 
 import (
 	"context"
@@ -43,7 +43,7 @@ func (f *fetcher) markProbes(req *kmsg.FetchRequest, named []*fetchedPartition) 
 	var probes []uint32
 	for i, fp := range named {
 		isDue := f.stream.used && fp.probe.due
-		mustNotStream := f.stream.open && (fp.at.offset < fp.probe.until || fp.lagUnknown || fp.p.followerThrottles())
+		mustNotStream := f.stream.open && (fp.at.Offset < fp.probe.until || fp.lagUnknown || fp.Throttled())
 		if isDue || mustNotStream {
 			probes, fp.probe.request = append(probes, uint32(i)), f.stream.requests
 			if f.stream.open && fp.failures > 0 {
@@ -71,7 +71,7 @@ func (f *fetcher) handleStreamed(resp *kmsg.FetchResponse, request int64) {
 		}
 		// A log accepts gaps, so only this check keeps records from being left out. The leader continues at a higher
 		// offset after compacted or damaged batches.
-		if len(r.RecordBatches) > 0 && starts[i] != fp.at.offset {
+		if len(r.RecordBatches) > 0 && starts[i] != fp.at.Offset {
 			fp.probe.due, fp.probe.until, f.named[fp.key] = true, ids.Offset(r.HighWatermark), fp
 			return false
 		}
@@ -101,7 +101,7 @@ func (l *fetchLoop) streamer() *conn.Exchange {
 func (l *fetchLoop) observe(resp *kmsg.FetchResponse) {
 	if x := l.streamer(); x != nil {
 		_, bytes := measure(resp)
-		l.link.observe(l.m.opts.Monotonic(), x.ResponseTime(), bytes)
+		l.link.observe(l.m.Monotonic(), x.ResponseTime(), bytes)
 	}
 }
 
@@ -171,7 +171,7 @@ func (l *fetchLoop) streamStep(s *conn.Stream, req *kmsg.FetchRequest, handled i
 func (l *fetchLoop) receive(s *conn.Stream, wake <-chan struct{}) error {
 	resp, later, err := s.Receive(wake)
 	if fetched, ok := resp.(*kmsg.FetchResponse); ok && err == nil {
-		defer l.workedSince(l.m.opts.Tasks.Now())
+		defer l.workedSince(l.m.Tasks.Now())
 		l.outage.end(l.m)
 		l.observe(fetched)
 		l.handleStreamed(fetched, l.stream.requests-later)

@@ -1,4 +1,4 @@
-package replica
+package follower
 
 import (
 	"maps"
@@ -14,7 +14,7 @@ const maxResumed = 64
 
 // charge records that a partition has got some bytes, and returns the time until the follower's quota allows more.
 func (f *fetcher) charge(fp *fetchedPartition, bytes int, highWatermark ids.Offset) time.Duration {
-	behind := fp.at.offset < highWatermark
+	behind := fp.at.Offset < highWatermark
 	if behind {
 		f.catchingUp[fp.key] = fp
 	}
@@ -25,16 +25,16 @@ func (f *fetcher) charge(fp *fetchedPartition, bytes int, highWatermark ids.Offs
 		f.turns++
 		fp.turn = f.turns
 	}
-	return fp.p.followerQuotaDelay(bytes)
+	return fp.QuotaDelay(bytes)
 }
 
 // throttle excludes the throttled partitions from the requests for some time, also those that the last response did
 // not contain. As in Kafka, a replica that has reached the high watermark is not excluded: it can join the ISR only if it
 // reports its position before the high watermark moves.
 func (f *fetcher) throttle(wait time.Duration) {
-	f.resumeAt = f.m.opts.Monotonic() + wait.Milliseconds() + 1
+	f.resumeAt = f.m.Monotonic() + wait.Milliseconds() + 1
 	for _, fp := range slices.SortedFunc(maps.Values(f.catchingUp), compareTurns) {
-		if fp.p.followerQuotaDelay(0) > 0 {
+		if fp.QuotaDelay(0) > 0 {
 			f.throttled = append(f.throttled, fp)
 			f.exclude(fp)
 		}
@@ -52,7 +52,7 @@ func (f *fetcher) resumeThrottled(now int64) time.Duration {
 			if resumed == maxResumed {
 				return false
 			}
-			if d := fp.p.followerQuotaDelay(0); d > 0 {
+			if d := fp.QuotaDelay(0); d > 0 {
 				wait = d
 				return false
 			}

@@ -1,4 +1,4 @@
-package replica
+package follower
 
 import (
 	"cmp"
@@ -7,11 +7,11 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/gregorbroker/gregor/broker/replica"
 	"github.com/gregorbroker/gregor/internal/bubble"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/gregorbroker/gregor/storage/partlog"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
@@ -30,12 +30,12 @@ type fetchLoop struct {
 	catchUpLimit int   // bytes of the next response of a catch-up fetcher
 
 	peerMu bubble.Mutex
-	peer   Peer // nil while there is no connection
+	peer   replica.Peer // nil while there is no connection
 }
 
 func newFetchLoop(m *Manager, leader ids.NodeID) *fetchLoop {
 	l := &fetchLoop{fetcher: newFetcher(m, leader), wake: make(chan struct{}, 1), catchUpLimit: minCatchUpBytes}
-	l.load.begin(m.opts.Tasks.Now())
+	l.load.begin(m.Tasks.Now())
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	return l
 }
@@ -66,15 +66,14 @@ func (l *fetchLoop) connected() bool {
 // the controller. Until then another process may be registered with the same broker id, and the leader
 // would mistake the progress of this process for that of the other process.
 func (l *fetchLoop) run() {
-	defer l.m.workers.Done()
 	defer l.cancel()
 	defer l.disconnect()
-	l.m.opts.Tasks.Sleep(l.ctx.Done(), l.m.caughtUp, 0)
+	l.m.Tasks.Sleep(l.ctx.Done(), l.m.CaughtUp, 0)
 	defer l.outage.close(l.m)
 	inARow := 0
 	for l.ctx.Err() == nil {
 		var err error
-		l.sentAt = l.m.opts.Monotonic()
+		l.sentAt = l.m.Monotonic()
 		if inARow > 0 {
 			// The next request names all partitions. Building it for each attempt to reach a dead leader would take
 			// the CPU that the failover needs.
@@ -109,19 +108,19 @@ func (l *fetchLoop) run() {
 
 // prepare is like nextRequest, and also starts the work that runs beside the requests.
 func (l *fetchLoop) prepare() (*kmsg.FetchRequest, time.Duration) {
-	defer l.workedSince(l.m.opts.Tasks.Now())
-	req, wait := l.nextRequest(l.m.opts.Monotonic())
+	defer l.workedSince(l.m.Tasks.Now())
+	req, wait := l.nextRequest(l.m.Monotonic())
 	if req != nil && l.link.unmeasured {
 		req.MaxWaitMillis, l.link.unmeasured = 0, false
 	}
 	l.saveStarts(l.wakeUp)
 	l.startCold(l.wakeUp)
-	l.sentAt = l.m.opts.Monotonic()
+	l.sentAt = l.m.Monotonic()
 	return req, wait
 }
 
 // sleep waits until wakeUp is called. If d is not 0, it waits for at most d.
-func (l *fetchLoop) sleep(d time.Duration) { l.m.opts.Tasks.Sleep(l.ctx.Done(), l.wake, d) }
+func (l *fetchLoop) sleep(d time.Duration) { l.m.Tasks.Sleep(l.ctx.Done(), l.wake, d) }
 
 func (l *fetchLoop) disconnect() {
 	l.peerMu.Lock()
@@ -134,13 +133,13 @@ func (l *fetchLoop) disconnect() {
 }
 
 // connect returns the connection to the leader. It opens one if there is none.
-func (l *fetchLoop) connect() (Peer, error) {
+func (l *fetchLoop) connect() (replica.Peer, error) {
 	if l.peer != nil { // no lock is needed, because only this goroutine changes l.peer
 		return l.peer, nil
 	}
-	ctx, cancel := context.WithTimeout(l.ctx, time.Duration(l.m.broker.Load().Int(prop.ReplicaSocketTimeoutMs))*time.Millisecond)
+	ctx, cancel := context.WithTimeout(l.ctx, time.Duration(l.m.Config().Int(prop.ReplicaSocketTimeoutMs))*time.Millisecond)
 	defer cancel()
-	peer, err := l.m.opts.DialBroker(ctx, l.leader)
+	peer, err := l.m.DialBroker(ctx, l.leader)
 	if err != nil {
 		return nil, err
 	}
@@ -152,14 +151,14 @@ func (l *fetchLoop) connect() (Peer, error) {
 	l.peerMu.Unlock()
 	l.link, l.stream.used = linkEstimate{}, false
 	if x := l.streamer(); x != nil {
-		l.link = newLinkEstimate(l.m.opts.Monotonic(), x.ResponseTime())
+		l.link = newLinkEstimate(l.m.Monotonic(), x.ResponseTime())
 	}
 	return peer, nil
 }
 
 // reportSilence is called by another goroutine while the loop waits for a response that is overdue.
 func (l *fetchLoop) reportSilence(silent time.Duration) {
-	l.outage.failed(l.m, l.leader, l.m.opts.Monotonic()-silent.Milliseconds(), false, conn.ErrSilent)
+	l.outage.failed(l.m, l.leader, l.m.Monotonic()-silent.Milliseconds(), false, conn.ErrSilent)
 }
 
 // exchange sends a fetch request and handles the response. That has no time limit, because a response may be too large for
@@ -190,16 +189,16 @@ func (l *fetchLoop) exchange(req *kmsg.FetchRequest) error {
 	if transferred, ok := peer.(*conn.Exchange); ok {
 		l.load.add(transferred.TransferTime())
 	}
-	defer l.workedSince(l.m.opts.Tasks.Now())
+	defer l.workedSince(l.m.Tasks.Now())
 	l.observe(fetched)
 	if err := l.handle(fetched); err != nil {
-		l.m.log.Debug("The leader refused the fetch session; starting a new one", zap.Int32("leader", int32(l.leader)), zap.Error(err))
+		l.m.Log.Debug("The leader refused the fetch session; starting a new one", zap.Int32("leader", int32(l.leader)), zap.Error(err))
 	}
 	return l.resolve(l.ctx, peer)
 }
 
 // resolve asks the leader where the partitions continue whose fetch offset it does not have.
-func (l *fetchLoop) resolve(ctx context.Context, peer Peer) error {
+func (l *fetchLoop) resolve(ctx context.Context, peer replica.Peer) error {
 	if len(l.moved) > 0 {
 		if err := l.resolveMoved(ctx, peer); err != nil {
 			return err
@@ -215,14 +214,14 @@ func (l *fetchLoop) resolve(ctx context.Context, peer Peer) error {
 // unclean election the leader's log may end before the fetch offset. The local log is then truncated.
 // If the leader's log starts after the fetch offset, the local log is restarted at the leader's log
 // start.
-func (l *fetchLoop) resolveOutOfRange(ctx context.Context, peer Peer) error {
+func (l *fetchLoop) resolveOutOfRange(ctx context.Context, peer replica.Peer) error {
 	list := l.outOfRange
 	l.outOfRange = nil
-	ends, err := l.listOffsets(ctx, peer, list, Latest)
+	ends, err := l.listOffsets(ctx, peer, list, replica.Latest)
 	if err != nil {
 		return err
 	}
-	starts, err := l.listOffsets(ctx, peer, list, Earliest)
+	starts, err := l.listOffsets(ctx, peer, list, replica.Earliest)
 	if err != nil {
 		return err
 	}
@@ -234,13 +233,13 @@ func (l *fetchLoop) resolveOutOfRange(ctx context.Context, peer Peer) error {
 		at, err := fp.at, end.err
 		switch {
 		case err != nil:
-		case end.offset < fp.at.offset:
-			at, err = fp.truncateToEnd(end.offset)
-		case start.offset > fp.at.offset, start.offset == fp.at.offset && fp.at.lastEpoch > fp.epoch:
-			at, err = fp.restartAt(start.offset)
-		case fp.at.lastEpoch > fp.epoch:
-			err = cmp.Or(dropImpossibleBatch(fp), fmt.Errorf("the log ends with the leader epoch %d, but the leader has only reached %d: "+
-				"if it has all records, stop this broker and remove the partition's folder", fp.at.lastEpoch, fp.epoch))
+		case end.offset < fp.at.Offset:
+			at, err = fp.TruncateToEnd(end.offset)
+		case start.offset > fp.at.Offset, start.offset == fp.at.Offset && fp.at.LastEpoch > fp.Epoch:
+			at, err = fp.RestartAt(start.offset)
+		case fp.at.LastEpoch > fp.Epoch:
+			err = cmp.Or(fp.DropImpossibleBatch(), fmt.Errorf("the log ends with the leader epoch %d, but the leader has only reached %d: "+
+				"if it has all records, stop this broker and remove the partition's folder", fp.at.LastEpoch, fp.Epoch))
 		}
 		if err != nil {
 			l.retryLater(fp, err)
@@ -249,21 +248,6 @@ func (l *fetchLoop) resolveOutOfRange(ctx context.Context, peer Peer) error {
 		l.continueAt(fp, at)
 	}
 	return nil
-}
-
-// dropImpossibleBatch removes the last batch if no other one has an epoch after the leader's. No CRC covers the epoch, so a
-// recovery may have kept a damaged one. The leader must have the batch's offsets.
-func dropImpossibleBatch(fp *fetchedPartition) error {
-	_, err := fp.withLog(func(log *partlog.Log) (progress, error) {
-		first, end := log.EndOffsetForEpoch(fp.epoch).Offset, log.EndOffset()
-		one, err := log.Read(first, 1, end, true)
-		one.Release()
-		if err != nil || log.Defects().FirstStored(one.End) != end {
-			return progress{}, err
-		}
-		return fp.truncateLocked(log, first)
-	})
-	return err
 }
 
 // leaderOffset is the result of ListOffsets for one partition.
@@ -277,24 +261,24 @@ var errNotInResponse = errors.New("the leader's response lacks the partition")
 
 // listOffsets asks the leader for one offset of each partition. The last parameter is one of the special
 // timestamps.
-func (l *fetchLoop) listOffsets(ctx context.Context, peer Peer, list []*fetchedPartition, which int64) (map[partitionKey]leaderOffset, error) {
+func (l *fetchLoop) listOffsets(ctx context.Context, peer replica.Peer, list []*fetchedPartition, which int64) (map[partitionKey]leaderOffset, error) {
 	req := kmsg.NewPtrListOffsetsRequest()
-	req.Version, req.ReplicaID = 7, int32(l.m.opts.Node)
+	req.Version, req.ReplicaID = 7, int32(l.m.Node)
 	switch which {
-	case EarliestLocal:
+	case replica.EarliestLocal:
 		req.Version = 8
-	case EarliestPending:
+	case replica.EarliestPending:
 		req.Version = 11
 	}
 	names := map[string]ids.TopicID{}
 	out := map[partitionKey]leaderOffset{}
 	for _, fp := range list {
-		names[fp.p.topic.name] = fp.key.topic
+		names[fp.Partition.TP().Topic] = fp.key.topic
 		out[fp.key] = leaderOffset{err: errNotInResponse}
 		t := kmsg.NewListOffsetsRequestTopic()
-		t.Topic = fp.p.topic.name
+		t.Topic = fp.Partition.TP().Topic
 		p := kmsg.NewListOffsetsRequestTopicPartition()
-		p.Partition, p.CurrentLeaderEpoch, p.Timestamp = fp.key.partition, int32(fp.epoch), which
+		p.Partition, p.CurrentLeaderEpoch, p.Timestamp = fp.key.partition, int32(fp.Epoch), which
 		t.Partitions = append(t.Partitions, p)
 		req.Topics = append(req.Topics, t)
 	}

@@ -1,4 +1,4 @@
-package replica
+package follower
 
 import (
 	"slices"
@@ -45,10 +45,10 @@ func (f *fetcher) postpone(job coldJob) bool {
 	q := &f.cold
 	q.steps++
 	appends := job.records != nil
-	if appends && q.bytes > int(f.m.broker.Load().Int(prop.ReplicaFetchResponseMaxBytes)) {
+	if appends && q.bytes > int(f.m.Config().Int(prop.ReplicaFetchResponseMaxBytes)) {
 		return false
 	}
-	if q.steps <= maxColdPerRequest && !(appends && job.fp.p.log.Load().AppendNeedsDisk()) {
+	if q.steps <= maxColdPerRequest && !(appends && job.fp.Log().AppendNeedsDisk()) {
 		return false
 	}
 	job.records = slices.Clone(job.records)
@@ -64,9 +64,9 @@ func (f *fetcher) startCold(done func()) {
 		return
 	}
 	f.cold.waiting, f.cold.running = nil, len(jobs)
-	f.m.inBackground(func() {
+	f.m.Go(func() {
 		for some := range slices.Chunk(jobs, maxColdPerRequest) {
-			if f.m.workers.stopping() {
+			if f.m.Context.Err() != nil {
 				return
 			}
 			runCold(some)
@@ -80,20 +80,20 @@ func (f *fetcher) startCold(done func()) {
 }
 
 func runCold(jobs []coldJob) {
-	var closed []*Partition
+	var closed []*fetchedPartition
 	for _, j := range jobs {
-		if j.records == nil && !j.fp.removed.Load() {
-			closed = append(closed, j.fp.p)
+		if j.records == nil && !j.fp.Removed.Load() {
+			closed = append(closed, j.fp)
 		}
 	}
 	openTogether(closed)
 	for i, j := range jobs {
 		switch {
-		case j.fp.removed.Load():
+		case j.fp.Removed.Load():
 		case j.records == nil:
-			_, jobs[i].err = j.fp.beginFollowing()
+			_, jobs[i].err = j.fp.BeginFollowing()
 		default:
-			_, jobs[i].err = j.fp.replicate(j.records, j.highWatermark, j.logStart)
+			_, jobs[i].err = j.fp.Replicate(j.records, j.highWatermark, j.logStart)
 		}
 	}
 }
@@ -111,7 +111,7 @@ func (f *fetcher) resumeCold() {
 	for _, j := range jobs {
 		f.cold.bytes -= len(j.records)
 		switch {
-		case j.fp.removed.Load():
+		case j.fp.Removed.Load():
 		case j.err != nil:
 			f.retryLater(j.fp, j.err)
 		default:
@@ -122,15 +122,15 @@ func (f *fetcher) resumeCold() {
 
 // openLogs returns the partitions that were not postponed, and begins to open their logs.
 func (f *fetcher) openLogs(named []*fetchedPartition) []*fetchedPartition {
-	var closed []*Partition
+	var closed []*fetchedPartition
 	named = slices.DeleteFunc(named, func(fp *fetchedPartition) bool {
-		if fp.positioned || fp.p.log.Load() != nil {
+		if fp.positioned || fp.Log() != nil {
 			return false
 		}
 		if f.postpone(coldJob{fp: fp}) {
 			return true
 		}
-		closed = append(closed, fp.p)
+		closed = append(closed, fp)
 		return false
 	})
 	f.cold.steps = 0
@@ -139,23 +139,17 @@ func (f *fetcher) openLogs(named []*fetchedPartition) []*fetchedPartition {
 }
 
 // openTogether opens logs in parallel if there are many.
-func openTogether(closed []*Partition) {
+func openTogether(closed []*fetchedPartition) {
 	if len(closed) < 2*openParallel {
 		return
 	}
 	var all sync.WaitGroup
 	for share := range slices.Chunk(closed, len(closed)/openParallel) {
 		all.Go(func() {
-			for _, p := range share {
-				_, _ = p.opened() // beginFollowing tries again and reports the error
+			for _, fp := range share {
+				_, _ = fp.Open() // BeginFollowing tries again and reports the error
 			}
 		})
 	}
 	all.Wait()
-}
-
-// coldForAppend reports whether an append to the partition would first have to create or load files.
-func (p *Partition) coldForAppend() bool {
-	log := p.log.Load()
-	return log != nil && !log.ReadyForAppend()
 }

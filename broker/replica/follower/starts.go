@@ -1,4 +1,4 @@
-package replica
+package follower
 
 import (
 	"cmp"
@@ -19,13 +19,13 @@ type savedStart struct {
 
 // noteStart queues the partition for the next save if its log start offset has risen.
 func (f *fetcher) noteStart(fp *fetchedPartition) {
-	if fp.start = min(fp.start, fp.at.logStart); fp.at.logStart == fp.start {
+	if fp.start = min(fp.start, fp.at.LogStart); fp.at.LogStart == fp.start {
 		return
 	}
 	if f.unsaved == nil {
 		f.unsaved = map[*fetchedPartition]ids.Offset{}
 	}
-	f.unsaved[fp] = fp.at.logStart
+	f.unsaved[fp] = fp.at.LogStart
 }
 
 // saveStarts begins to save the queued offsets, unless a save is running. It calls done when the next request can report them.
@@ -38,16 +38,16 @@ func (f *fetcher) saveStarts(done func()) {
 		list = append(list, savedStart{fp, start})
 	}
 	slices.SortFunc(list, func(a, b savedStart) int {
-		return cmp.Or(compareKeys(a.fp.key, b.fp.key), cmp.Compare(a.fp.epoch, b.fp.epoch))
+		return cmp.Or(compareKeys(a.fp.key, b.fp.key), cmp.Compare(a.fp.Epoch, b.fp.Epoch))
 	})
 	f.saving, f.unsaved = true, nil
-	f.m.inBackground(func() {
+	f.m.Go(func() {
 		partitions := make([]ids.TopicPartition, len(list))
 		for i, s := range list {
-			partitions[i] = s.fp.p.TP()
+			partitions[i] = s.fp.Partition.TP()
 		}
 		if err := f.m.SaveLogStarts(partitions); err != nil { // the directory has failed, so its replicas leave the ISR
-			f.m.log.Error("Cannot save log start offsets; deleted records may return after a crash", zap.Error(err))
+			f.m.Log.Error("Cannot save log start offsets; deleted records may return after a crash", zap.Error(err))
 		}
 		f.mu.Lock()
 		f.saved = list
@@ -74,9 +74,9 @@ func (f *fetcher) applySavedStarts() {
 	}
 	for _, s := range saved {
 		fp := s.fp
-		fp.start = min(s.start, fp.at.logStart)
+		fp.start = min(s.start, fp.at.LogStart)
 		// A partition that has left the session is named when it returns.
-		if f.inSession[fp.key] == fp && !fp.removed.Load() && !leaving[fp.key] {
+		if f.inSession[fp.key] == fp && !fp.Removed.Load() && !leaving[fp.key] {
 			f.named[fp.key] = fp
 		}
 	}

@@ -1,4 +1,4 @@
-package replica
+package follower
 
 import (
 	"cmp"
@@ -10,14 +10,13 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/gregorbroker/gregor/controller/image"
+	"github.com/gregorbroker/gregor/broker/replica"
 	"github.com/gregorbroker/gregor/internal/backoff"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/failure"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"go.uber.org/zap"
 )
 
 // fetcher copies partitions from one leader. It uses one fetch session (KIP-227).
@@ -29,7 +28,7 @@ import (
 type fetcher struct {
 	m       *Manager
 	leader  ids.NodeID
-	catchUp bool // see fetcher_catch_up.go
+	catchUp bool // see catch_up.go
 	// heardAt is the time of the leader's latest response, in ms.
 	heardAt atomic.Int64
 
@@ -54,7 +53,7 @@ type fetcher struct {
 	stream         streamState
 	outOfRange     []*fetchedPartition              // partitions whose fetch offset the leader does not have
 	moved          []*fetchedPartition              // partitions whose fetch offset the leader has only in remote storage
-	unsaved        map[*fetchedPartition]ids.Offset // log start offsets that wait for the next save; see fetcher_starts.go
+	unsaved        map[*fetchedPartition]ids.Offset // log start offsets that wait for the next save; see starts.go
 	saving         bool                             // a save has begun, and its result has not been applied
 }
 
@@ -65,9 +64,9 @@ type partitionKey struct {
 
 // fetchedPartition is the state of one partition in a fetcher.
 type fetchedPartition struct {
-	following
+	replica.Following
 	key        partitionKey
-	at         fetchPoint
+	at         replica.FetchPoint
 	start      ids.Offset // the highest log start offset that the leader may be told
 	positioned bool       // whether the position of the next fetch is known
 	retryAt    int64      // time at which a delayed partition is fetched again, in ms
@@ -78,11 +77,11 @@ type fetchedPartition struct {
 	truncations
 	syncing atomic.Bool // a sync of the latest truncation is queued or running
 
-	// See fetcher_catch_up.go.
+	// See catch_up.go.
 	lagUnknown bool  // the replica is outside the ISR, and has had no response yet
 	staysUntil int64 // time before which the partition does not move to the catch-up fetcher, in ms
 
-	// See fetcher_remote.go.
+	// See remote.go.
 	leaderStart ids.Offset // the log start offset of the leader
 	skipping    atomic.Bool
 	skipFailure atomic.Pointer[error]
@@ -95,9 +94,10 @@ type truncations struct {
 	stalls       int             // truncations in a row that have not ended before the previous one
 }
 
-func newFetchedPartition(p *Partition, epoch ids.LeaderEpoch) *fetchedPartition {
-	return &fetchedPartition{following: following{p: p, epoch: epoch}, key: partitionKey{p.TopicID(), p.index},
-		start: ids.NoOffset, truncations: truncations{truncatedTo: ids.NoOffset}, probe: probeState{due: true}}
+func newFetchedPartition(p *replica.Partition, epoch ids.LeaderEpoch) *fetchedPartition {
+	return &fetchedPartition{Following: replica.Following{Partition: p, Epoch: epoch},
+		key: partitionKey{p.TopicID(), p.TP().Partition}, start: ids.NoOffset,
+		truncations: truncations{truncatedTo: ids.NoOffset}, probe: probeState{due: true}}
 }
 
 func newFetcher(m *Manager, leader ids.NodeID) *fetcher {
@@ -106,9 +106,9 @@ func newFetcher(m *Manager, leader ids.NodeID) *fetcher {
 }
 
 // add starts to fetch the partition p in a leader epoch.
-func (f *fetcher) add(p *Partition, epoch ids.LeaderEpoch) {
+func (f *fetcher) add(p *replica.Partition, epoch ids.LeaderEpoch) {
 	fp := newFetchedPartition(p, epoch)
-	fp.lagUnknown = !f.catchUp && !p.inISR(f.m.opts.Node)
+	fp.lagUnknown = !f.catchUp && !fp.InISR()
 	f.insert(fp)
 }
 
@@ -117,22 +117,22 @@ func (f *fetcher) insert(fp *fetchedPartition) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if old := f.parts[fp.key]; old != nil {
-		if old.epoch == fp.epoch && old.p == fp.p {
+		if old.Epoch == fp.Epoch && old.Partition == fp.Partition {
 			return
 		}
-		old.removed.Store(true)
+		old.Removed.Store(true)
 	}
 	f.parts[fp.key] = fp
 	f.added = append(f.added, fp)
 }
 
 // remove stops fetching p. It returns true if the fetcher has no partitions left.
-func (f *fetcher) remove(p *Partition) (empty bool) {
-	key := partitionKey{p.TopicID(), p.index}
+func (f *fetcher) remove(p *replica.Partition) (empty bool) {
+	key := partitionKey{p.TopicID(), p.TP().Partition}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if old := f.parts[key]; old != nil {
-		old.removed.Store(true)
+		old.Removed.Store(true)
 		delete(f.parts, key)
 		f.gone = append(f.gone, key)
 	}
@@ -149,7 +149,7 @@ func (f *fetcher) applyChanges() {
 	if len(added)+len(gone) == 0 {
 		return
 	}
-	removed := func(fp *fetchedPartition) bool { return fp.removed.Load() }
+	removed := func(fp *fetchedPartition) bool { return fp.Removed.Load() }
 	maps.DeleteFunc(f.named, func(_ partitionKey, fp *fetchedPartition) bool { return removed(fp) })
 	f.delayed, f.outOfRange = slices.DeleteFunc(f.delayed, removed), slices.DeleteFunc(f.outOfRange, removed)
 	f.throttled = slices.DeleteFunc(f.throttled, removed)
@@ -174,7 +174,7 @@ func (f *fetcher) nextRequest(now int64) (req *kmsg.FetchRequest, wait time.Dura
 			delete(f.inSession, key) // such a partition is in f.named, or it is delayed or no longer followed
 		}
 		for key, fp := range f.inSession {
-			if f.named[key] == nil && !fp.removed.Load() {
+			if f.named[key] == nil && !fp.Removed.Load() {
 				f.named[key] = fp
 			}
 		}
@@ -238,13 +238,13 @@ func (f *fetcher) namedPartitions() []*fetchedPartition {
 		if fp.positioned {
 			return false
 		}
-		at, err := fp.beginFollowing()
+		at, err := fp.BeginFollowing()
 		if err != nil {
 			f.retryLater(fp, err)
 			return true
 		}
 		if fp.start == ids.NoOffset {
-			fp.start = at.logStart
+			fp.start = at.LogStart
 		}
 		fp.at, fp.positioned = at, true
 		f.noteStart(fp)
@@ -266,24 +266,24 @@ func (f *fetcher) pruneForgotten() {
 
 // addNamed adds partitions to the request, grouped by topic.
 func (f *fetcher) addNamed(req *kmsg.FetchRequest, named []*fetchedPartition) {
-	most := f.m.broker.Load().Int(prop.ReplicaFetchMaxBytes)
+	most := f.m.Config().Int(prop.ReplicaFetchMaxBytes)
 	free := make([]kmsg.FetchRequestTopicPartition, len(named)) // the topics take their partitions from it in turn
 	for i, fp := range named {
 		f.inSession[fp.key] = fp
 		if n := len(req.Topics); n == 0 || req.Topics[n-1].TopicID != fp.key.topic {
 			t := kmsg.NewFetchRequestTopic()
-			t.TopicID, t.Topic, t.Partitions = fp.key.topic, fp.p.topic.name, free[i:i]
+			t.TopicID, t.Topic, t.Partitions = fp.key.topic, fp.Partition.TP().Topic, free[i:i]
 			req.Topics = append(req.Topics, t)
 		}
 		p := kmsg.NewFetchRequestTopicPartition()
-		p.Partition, p.CurrentLeaderEpoch = fp.key.partition, int32(fp.epoch)
-		p.FetchOffset, p.LastFetchedEpoch, p.LogStartOffset = int64(fp.at.offset), int32(fp.at.lastEpoch), int64(min(fp.at.logStart, fp.start))
+		p.Partition, p.CurrentLeaderEpoch = fp.key.partition, int32(fp.Epoch)
+		p.FetchOffset, p.LastFetchedEpoch, p.LogStartOffset = int64(fp.at.Offset), int32(fp.at.LastEpoch), int64(min(fp.at.LogStart, fp.start))
 		p.PartitionMaxBytes = most
 		if fp.lagUnknown {
 			p.PartitionMaxBytes = 1
 		}
-		if fp.at.highWatermark != ids.NoOffset {
-			p.HighWatermark = int64(fp.at.highWatermark)
+		if fp.at.HighWatermark != ids.NoOffset {
+			p.HighWatermark = int64(fp.at.HighWatermark)
 		}
 		t := &req.Topics[len(req.Topics)-1]
 		t.Partitions = append(t.Partitions, p)
@@ -319,7 +319,7 @@ func (f *fetcher) handle(resp *kmsg.FetchResponse) error {
 
 // handlePartitions applies the partitions of a response. If `accept` is not nil, it gets each with its index, and may skip it.
 func (f *fetcher) handlePartitions(resp *kmsg.FetchResponse, accept func(int, *fetchedPartition, *kmsg.FetchResponseTopicPartition) bool) {
-	f.heardAt.Store(f.m.opts.Monotonic())
+	f.heardAt.Store(f.m.Monotonic())
 	var quotaDelay time.Duration
 	before := 0
 	for i := range resp.Topics {
@@ -327,7 +327,7 @@ func (f *fetcher) handlePartitions(resp *kmsg.FetchResponse, accept func(int, *f
 		for j := range t.Partitions {
 			r := &t.Partitions[j]
 			fp := f.inSession[partitionKey{t.TopicID, r.Partition}]
-			if fp != nil && !fp.removed.Load() && (accept == nil || accept(before+j, fp, r)) { // another fetcher may have it
+			if fp != nil && !fp.Removed.Load() && (accept == nil || accept(before+j, fp, r)) { // another fetcher may have it
 				quotaDelay = max(quotaDelay, f.handlePartition(fp, r))
 			}
 		}
@@ -354,7 +354,7 @@ func (f *fetcher) nextEpoch(session int32) {
 // handlePartition applies the response for one partition. It returns the time until the follower's quota allows more.
 func (f *fetcher) handlePartition(fp *fetchedPartition, r *kmsg.FetchResponseTopicPartition) (quotaDelay time.Duration) {
 	delete(f.catchingUp, fp.key)
-	var at fetchPoint
+	var at replica.FetchPoint
 	err := kerr.ErrorForCode(r.ErrorCode)
 	fp.probe.due = f.stream.open && (err != nil || r.DivergingEpoch.EndOffset >= 0)
 	switch {
@@ -369,11 +369,11 @@ func (f *fetcher) handlePartition(fp *fetchedPartition, r *kmsg.FetchResponseTop
 		at, err = fp.truncate(ids.OffsetAndEpoch{Offset: ids.Offset(r.DivergingEpoch.EndOffset), Epoch: ids.LeaderEpoch(r.DivergingEpoch.Epoch)})
 	case f.learnLag(fp, ids.Offset(r.HighWatermark)):
 		return 0
-	case len(r.RecordBatches) > 0 && fp.p.coldForAppend() &&
+	case len(r.RecordBatches) > 0 && fp.ColdForAppend() &&
 		f.postpone(coldJob{fp: fp, records: r.RecordBatches, highWatermark: ids.Offset(r.HighWatermark), logStart: ids.Offset(r.LogStartOffset)}):
-		return fp.p.followerQuotaDelay(len(r.RecordBatches))
+		return fp.QuotaDelay(len(r.RecordBatches))
 	default:
-		at, err = fp.replicate(r.RecordBatches, ids.Offset(r.HighWatermark), ids.Offset(r.LogStartOffset))
+		at, err = fp.Replicate(r.RecordBatches, ids.Offset(r.HighWatermark), ids.Offset(r.LogStartOffset))
 	}
 	if err != nil {
 		f.retryLater(fp, err)
@@ -395,19 +395,19 @@ var errStillDiverges = errors.New("the log still diverges from the leader's afte
 // truncate follows a leader that reports a divergence. If the follower has copied a removed epoch again, it refuses: each
 // round would set the same records aside, until the disk is full. In one leader epoch, each truncation should end
 // before the previous one. Any other returns an error, so that the fetcher pauses.
-func (fp *fetchedPartition) truncate(leader ids.OffsetAndEpoch) (fetchPoint, error) {
-	if fp.removedEpoch > 0 && fp.at.lastEpoch == fp.removedEpoch {
-		return fetchPoint{}, errEpochsGoBack
+func (fp *fetchedPartition) truncate(leader ids.OffsetAndEpoch) (replica.FetchPoint, error) {
+	if fp.removedEpoch > 0 && fp.at.LastEpoch == fp.removedEpoch {
+		return replica.FetchPoint{}, errEpochsGoBack
 	}
-	at, err := fp.truncateToLeader(leader)
+	at, err := fp.TruncateToLeader(leader)
 	if err != nil {
 		return at, err
 	}
-	if at.lastEpoch < fp.at.lastEpoch {
-		fp.removedEpoch = fp.at.lastEpoch
+	if at.LastEpoch < fp.at.LastEpoch {
+		fp.removedEpoch = fp.at.LastEpoch
 	}
-	progressed := fp.truncatedTo == ids.NoOffset || at.offset < fp.truncatedTo
-	fp.truncatedTo = at.offset
+	progressed := fp.truncatedTo == ids.NoOffset || at.Offset < fp.truncatedTo
+	fp.truncatedTo = at.Offset
 	if progressed {
 		fp.stalls = 0
 		return at, nil
@@ -418,7 +418,7 @@ func (fp *fetchedPartition) truncate(leader ids.OffsetAndEpoch) (fetchPoint, err
 }
 
 // continueAt sets the position of the next fetch.
-func (f *fetcher) continueAt(fp *fetchedPartition, at fetchPoint) {
+func (f *fetcher) continueAt(fp *fetchedPartition, at replica.FetchPoint) {
 	fp.failures = 0
 	if at != fp.at || fp.probe.due {
 		fp.at = at
@@ -433,7 +433,7 @@ const firstBackoff = 10
 
 // fetchBackoff returns the delay after the given number of errors in a row, and whether it has reached its maximum.
 func (m *Manager) fetchBackoff(failures int) (delay time.Duration, isLongest bool) {
-	longest := time.Duration(max(m.broker.Load().Int(prop.ReplicaFetchBackoffMs), firstBackoff)) * time.Millisecond
+	longest := time.Duration(max(m.Config().Int(prop.ReplicaFetchBackoffMs), firstBackoff)) * time.Millisecond
 	delay = backoff.Delay(firstBackoff*time.Millisecond, longest, failures)
 	return delay, failures > 0 && delay == longest
 }
@@ -441,7 +441,7 @@ func (m *Manager) fetchBackoff(failures int) (delay time.Duration, isLongest boo
 // retryLater delays a partition after an error. The first delay is short, because a new
 // leader may not have learned of its election yet.
 func (f *fetcher) retryLater(fp *fetchedPartition, err error) {
-	if errors.Is(err, errNotFollowing) || fp.p.offline.Load() {
+	if fp.HasEnded(err) {
 		f.forgotten = append(f.forgotten, fp.key) // do not retry: in the next leader epoch, Apply adds the partition again
 		return
 	}
@@ -453,14 +453,14 @@ func (f *fetcher) retryLater(fp *fetchedPartition, err error) {
 		if failure.IsRefusal(err) {
 			err = failure.WithFix(err)
 		}
-		f.m.incidents.add(copyFailed, fp.p.TP(), 0, zap.Int32("leader", int32(f.leader)), zap.Error(err))
+		fp.ReportFailure(f.leader, err)
 	}
 	f.delay(fp, delay.Milliseconds())
 }
 
 // delay excludes a partition from the requests for some time, in ms.
 func (f *fetcher) delay(fp *fetchedPartition, ms int64) {
-	fp.retryAt = f.m.opts.Monotonic() + ms
+	fp.retryAt = f.m.Monotonic() + ms
 	f.delayed = append(f.delayed, fp)
 	f.exclude(fp)
 }
@@ -476,31 +476,15 @@ func (f *fetcher) exclude(fp *fetchedPartition) {
 // fetchRequest returns a fetch request with the settings of this broker, without session
 // and partitions.
 func (m *Manager) fetchRequest() *kmsg.FetchRequest {
-	v := m.broker.Load()
+	v := m.Config()
 	req := kmsg.NewPtrFetchRequest()
-	req.Version = fetchVersion(m.Image().Features.MetadataVersion())
-	req.ReplicaID = int32(m.opts.Node)
+	req.Version = replica.FetchVersion(m.Image().Features.MetadataVersion())
+	req.ReplicaID = int32(m.Node)
 	if req.Version >= 15 {
 		req.ReplicaID = -1
-		req.ReplicaState.ID, req.ReplicaState.Epoch = int32(m.opts.Node), m.opts.BrokerEpoch()
+		req.ReplicaState.ID, req.ReplicaState.Epoch = int32(m.Node), m.BrokerEpoch()
 	}
 	req.MaxWaitMillis, req.MinBytes = v.Int(prop.ReplicaFetchWaitMaxMs), v.Int(prop.ReplicaFetchMinBytes)
 	req.MaxBytes = v.Int(prop.ReplicaFetchResponseMaxBytes)
 	return req
-}
-
-// fetchVersion returns the highest version of Fetch that every broker supports at a
-// metadata version.
-func fetchVersion(v image.MetadataVersion) int16 {
-	switch {
-	case v >= 27: // 4.1-IV1
-		return 18
-	case v >= 21: // 3.9-IV0
-		return 17
-	case v >= 19: // 3.7-IV4
-		return 16
-	case v >= 10: // 3.5-IV1
-		return 15
-	}
-	return 13
 }

@@ -1,4 +1,4 @@
-package replica
+package follower
 
 import (
 	"fmt"
@@ -8,17 +8,22 @@ import (
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
+	"github.com/gregorbroker/gregor/broker/replica"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/vfs"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // batchAt returns a batch with one record, encoded as a leader sends it.
 func batchAt(offset ids.Offset) []byte {
-	v := batch.View(oneBatch(1))
+	b := batch.NewBuilder(batch.Options{})
+	b.Append(startMs, nil, []byte("value"), nil)
+	v, err := b.Bytes()
+	if err != nil {
+		panic(err)
+	}
 	v.SetBaseOffset(offset)
 	v.SetLeaderEpoch(0)
 	return v
@@ -51,9 +56,9 @@ func continueAfterAnError(t *testing.T, session int32) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := newFetcher(w.m, 2)
+	f := newFetcher(w.fetchers, 2)
 	f.add(p, 0)
-	now := w.m.opts.Clock()
+	now := w.fetchers.Monotonic()
 	offset := func(req *kmsg.FetchRequest) int64 {
 		t.Helper()
 		if req == nil || len(req.Topics) != 1 || len(req.Topics[0].Partitions) != 1 {
@@ -65,7 +70,7 @@ func continueAfterAnError(t *testing.T, session int32) {
 	if at := offset(req); at != 0 {
 		t.Fatalf("begins at %d", at)
 	}
-	if _, err := (&following{p: p, epoch: 0}).replicate(batchAt(0), 0, 0); err != nil { // as if the failed request had appended its record
+	if _, err := (&replica.Following{Partition: p, Epoch: 0}).Replicate(batchAt(0), 0, 0); err != nil { // as if the failed request had appended its record
 		t.Fatal(err)
 	}
 	if err := f.handle(fetched(session, batchAt(0))); err != nil {
@@ -90,9 +95,9 @@ func TestFetcherPausesIfTruncationsMakeNoProgress(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			f := newFetcher(w.m, 2)
+			f := newFetcher(w.fetchers, 2)
 			f.add(p, 0)
-			now := w.m.opts.Monotonic()
+			now := w.fetchers.Monotonic()
 			answer := func(resp *kmsg.FetchResponse) {
 				t.Helper()
 				if req, _ := f.nextRequest(now + time.Hour.Milliseconds()); req == nil {
@@ -113,7 +118,7 @@ func TestFetcherPausesIfTruncationsMakeNoProgress(t *testing.T) {
 					answer(fetched(7, batchAt(1)))
 				}
 				answer(diverges)
-				if err := p.log.Load().SyncTruncation(); err != nil {
+				if err := logOf(p).SyncTruncation(); err != nil {
 					t.Fatal(err)
 				}
 				_, wait := f.nextRequest(now)
@@ -132,15 +137,15 @@ func TestIdlePartitionsAreNotNamed(t *testing.T) {
 	const idle = 10_000
 	w := newWorld(t)
 	w.create("t", 1, idle, 2, 1)
-	f := newFetcher(w.m, 2)
-	w.m.Each(func(p *Partition) bool {
+	f := newFetcher(w.fetchers, 2)
+	w.m.Each(func(p *replica.Partition) bool {
 		f.add(p, 0)
 		return true
 	})
 	empty := kmsg.NewPtrFetchResponse()
 	empty.SessionID = 7
 	exchange := func() (partitions int) {
-		req, _ := f.nextRequest(w.m.opts.Clock())
+		req, _ := f.nextRequest(w.fetchers.Monotonic())
 		for i := range req.Topics {
 			partitions += len(req.Topics[i].Partitions)
 		}
@@ -163,18 +168,13 @@ func TestIdlePartitionsAreNotNamed(t *testing.T) {
 
 // If the logs of all partitions cannot be opened, the fetcher tries again soon.
 func TestFetcherRetriesToOpenLogs(t *testing.T) {
-	w := newWorld(t)
-	disk := vfs.NewFaulty(w.fs)
-	if err := w.logs.Close(1, nil); err != nil {
-		t.Fatal(err)
-	}
-	w.fs = disk
-	w.open()
+	disk := vfs.NewFaulty(vfs.NewMem())
+	w := newWorldOn(t, disk)
 	w.create("t", 1, 1, 2, 1)
-	f := newFetcher(w.m, 2)
+	f := newFetcher(w.fetchers, 2)
 	f.add(mustGet(t, w.m), 0)
 	disk.Set(vfs.Fault{Op: vfs.OpReadDir, Name: "t-0", Err: syscall.EMFILE})
-	now := w.m.opts.Clock()
+	now := w.fetchers.Monotonic()
 	for range 5 {
 		req, wait := f.nextRequest(now)
 		if req != nil || wait <= 0 {
@@ -194,30 +194,30 @@ func TestFirstRecordsOfManyPartitions(t *testing.T) {
 	const parts = 5 * maxColdPerRequest
 	w := newWorld(t)
 	w.create("t", 1, parts, 2, 1)
-	f := newFetcher(w.m, 2)
-	w.m.Each(func(p *Partition) bool {
+	f := newFetcher(w.fetchers, 2)
+	w.m.Each(func(p *replica.Partition) bool {
 		f.add(p, 0)
-		_, err := p.opened()
+		_, err := (&replica.Following{Partition: p}).Open()
 		return err == nil
 	})
 	busy, _ := w.m.Get(tp("t", parts-1))
-	if _, err := (&following{p: busy, epoch: 0}).replicate(batchAt(0), 0, 0); err != nil {
+	if _, err := (&replica.Following{Partition: busy, Epoch: 0}).Replicate(batchAt(0), 0, 0); err != nil {
 		t.Fatal(err)
 	}
-	f.nextRequest(w.m.opts.Clock())
+	f.nextRequest(w.fetchers.Monotonic())
 	resp := fetched(7, batchAt(0))
 	all := slices.Repeat(resp.Topics[0].Partitions, parts)
 	for i := range all {
 		all[i].Partition = int32(i)
 	}
-	all[busy.index].RecordBatches, resp.Topics[0].Partitions = batchAt(1), all
-	if err := f.handle(resp); err != nil || busy.log.Load().EndOffset() != 2 {
+	all[busy.TP().Partition].RecordBatches, resp.Topics[0].Partitions = batchAt(1), all
+	if err := f.handle(resp); err != nil || logOf(busy).EndOffset() != 2 {
 		t.Fatalf("the busy partition has waited: %v", err)
 	}
 	clear(all[0].RecordBatches) // the connection reuses its buffer
 	expect := func(logs, reported int) {
 		t.Helper()
-		req, _ := f.nextRequest(w.m.opts.Clock())
+		req, _ := f.nextRequest(w.fetchers.Monotonic())
 		named := slices.DeleteFunc(req.Topics[0].Partitions, func(p kmsg.FetchRequestTopicPartition) bool { return p.FetchOffset == 0 })
 		created := slices.DeleteFunc(w.names(), func(name string) bool { return !strings.HasPrefix(name, "t-") })
 		if len(created) != logs || len(named) != reported {
@@ -239,7 +239,7 @@ func finishCold(f *fetcher) {
 func TestStreamLeavesNoRecordsOut(t *testing.T) {
 	w := newWorld(t)
 	w.create("t", 1, 1, 2, 1)
-	f, p := newFetcher(w.m, 2), mustGet(t, w.m)
+	f, p := newFetcher(w.fetchers, 2), mustGet(t, w.m)
 	f.add(p, 0)
 	f.nextRequest(0)
 	f.nextEpoch(7)
@@ -248,8 +248,8 @@ func TestStreamLeavesNoRecordsOut(t *testing.T) {
 		t.Helper()
 		resp := fetched(7, batchAt(base))
 		extensions.ReadOffsetsTag.Set(&resp.UnknownTags, []ids.Offset{ids.Offset(readAt)})
-		if f.handleStreamed(resp, request); p.log.Load().EndOffset() != wantEnd {
-			t.Fatalf("%s: the log ends at %d, want %d", what, p.log.Load().EndOffset(), wantEnd)
+		if f.handleStreamed(resp, request); logOf(p).EndOffset() != wantEnd {
+			t.Fatalf("%s: the log ends at %d, want %d", what, logOf(p).EndOffset(), wantEnd)
 		}
 	}
 	deliver("the first records", 1, 0, 0, 1)
@@ -267,16 +267,16 @@ func TestStreamLeavesNoRecordsOut(t *testing.T) {
 func TestFormerFetcherChangesNothing(t *testing.T) {
 	w := newWorld(t)
 	w.create("t", 1, 1, 2, 1)
-	p, former := mustGet(t, w.m), newFetcher(w.m, 2)
+	p, former := mustGet(t, w.m), newFetcher(w.fetchers, 2)
 	late := newFetchedPartition(p, 0)
 	former.insert(late)
 	former.remove(p)
-	if _, err := newFetchedPartition(p, 0).replicate(batchAt(0), 0, 0); err != nil {
+	if _, err := newFetchedPartition(p, 0).Replicate(batchAt(0), 0, 0); err != nil {
 		t.Fatal(err)
 	}
-	_, appended := late.replicate(batchAt(1), 2, 0)
-	_, truncated := late.truncateToEnd(0)
-	if end := p.log.Load().EndOffset(); end != 1 || appended != errNotFollowing || truncated != errNotFollowing {
+	_, appended := late.Replicate(batchAt(1), 2, 0)
+	_, truncated := late.TruncateToEnd(0)
+	if end := logOf(p).EndOffset(); end != 1 || !late.HasEnded(appended) || !late.HasEnded(truncated) {
 		t.Errorf("the log ends at %d, want 1; the append returned %v, and the truncation %v", end, appended, truncated)
 	}
 }

@@ -1,4 +1,4 @@
-package replica
+package follower
 
 import (
 	"sync/atomic"
@@ -12,7 +12,7 @@ const loadPeriod = 30 * time.Second
 // It lacks the leader's time before the first byte, which a follower cannot tell from a wait for records.
 type fetcherLoad struct {
 	busy         atomic.Int64 // ns since the start
-	older, newer loadSample   // guarded by fetcherManager.mu
+	older, newer loadSample   // guarded by Manager.mu
 }
 
 type loadSample struct {
@@ -34,12 +34,11 @@ func (l *fetcherLoad) share(now time.Time) float64 {
 }
 
 // workedSince counts the time since `began` as busy.
-func (l *fetchLoop) workedSince(began time.Time) { l.load.add(l.m.opts.Tasks.Now().Sub(began)) }
+func (l *fetchLoop) workedSince(began time.Time) { l.load.add(l.m.Tasks.Now().Sub(began)) }
 
-// BusiestFetcher returns the highest share of its recent time that a fetcher has worked, from 0 to 1. Fetchers that
-// catch up do not count, because they always work as fast as they can.
-func (m *Manager) BusiestFetcher() (share float64) {
-	s, now := m.fetchers, m.opts.Tasks.Now()
+// Busiest implements replica.Fetchers. Fetchers that catch up do not count, because they never wait for records.
+func (s *Manager) Busiest() (share float64) {
+	now := s.Tasks.Now()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for id, l := range s.loops {

@@ -1,4 +1,4 @@
-package replica
+package follower
 
 import (
 	"context"
@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gregorbroker/gregor/broker/replica"
 	"github.com/gregorbroker/gregor/controller/records"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
@@ -14,13 +15,15 @@ import (
 func TestBrokersShareTheFetchersOfTheMachine(t *testing.T) {
 	w := newWorld(t)
 	defer w.m.Close()
-	w.m.opts.Fetchers = 16
-	w.m.opts.DialBroker = func(context.Context, ids.NodeID) (Peer, error) { return nil, errors.ErrUnsupported }
+	w.fetchers.ofMachine = 16
+	w.fetchers.DialBroker = func(context.Context, ids.NodeID) (replica.Peer, error) {
+		return nil, errors.ErrUnsupported
+	}
 	const partitions = 100
 	w.create("t", 1, partitions, 2, 1)
 	want := func(fetchers int) {
 		t.Helper()
-		s := w.m.fetchers
+		s := w.fetchers
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		if len(s.loops) != fetchers || len(s.assignments) != partitions {
@@ -36,12 +39,12 @@ func TestBrokersShareTheFetchersOfTheMachine(t *testing.T) {
 	want(8)
 	register(150)
 	want(1)
-	w.m.SetBroker(w.m.broker.Load().Overlay(map[string]string{"num.replica.fetchers": "2"}))
+	w.m.SetBroker(w.fetchers.Config().Overlay(map[string]string{"num.replica.fetchers": "2"}))
 	want(2)
 }
 
 func TestFetchersPerLeader(t *testing.T) {
-	unset := newWorld(t).m.broker.Load()
+	unset := newWorld(t).fetchers.Config()
 	one := unset.Overlay(map[string]string{"num.replica.fetchers": "1"})
 	got := []uint32{
 		fetchersPerLeader(one, 16, 3, 1), fetchersPerLeader(unset, 16, 3, 4), fetchersPerLeader(unset, 16, 6, 1),

@@ -1,4 +1,4 @@
-package replica
+package follower
 
 import (
 	"context"
@@ -6,13 +6,11 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/gregorbroker/gregor/broker/replica"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/gregorbroker/gregor/storage/epochs"
-	"github.com/gregorbroker/gregor/storage/partlog"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"go.uber.org/zap"
 )
 
 // A follower does not copy the records that its leader has only in remote storage (KIP-405). It takes the
@@ -30,7 +28,7 @@ var errSkipping = errors.New("the follower waits for remote storage, to continue
 
 // movedToRemote handles the answer OFFSET_MOVED_TO_TIERED_STORAGE.
 func (f *fetcher) movedToRemote(fp *fetchedPartition, leaderStart ids.Offset) {
-	if !fp.p.Tiered() || fp.skipping.Load() { // the metadata may not have the topic's settings yet
+	if !fp.Partition.Tiered() || fp.skipping.Load() { // the metadata may not have the topic's settings yet
 		f.retryLater(fp, fp.skipError())
 		return
 	}
@@ -46,7 +44,7 @@ func (fp *fetchedPartition) skipError() error {
 }
 
 // resolveMoved asks the leader where each moved partition must continue, and starts the downloads.
-func (l *fetchLoop) resolveMoved(ctx context.Context, peer Peer) error {
+func (l *fetchLoop) resolveMoved(ctx context.Context, peer replica.Peer) error {
 	list := l.moved
 	l.moved = nil
 	starts, err := l.localStarts(ctx, peer, list)
@@ -79,14 +77,14 @@ func (l *fetchLoop) resolveMoved(ctx context.Context, peer Peer) error {
 
 // localStarts returns the leader's local start of each partition. With
 // follower.fetch.last.tiered.offset.enable, an empty follower starts after all that is copied (KIP-1023).
-func (l *fetchLoop) localStarts(ctx context.Context, peer Peer, list []*fetchedPartition) (map[partitionKey]leaderOffset, error) {
-	starts, err := l.listOffsets(ctx, peer, list, EarliestLocal)
-	if err != nil || !l.m.broker.Load().Bool(prop.FollowerFetchLastTieredOffsetEnable) {
+func (l *fetchLoop) localStarts(ctx context.Context, peer replica.Peer, list []*fetchedPartition) (map[partitionKey]leaderOffset, error) {
+	starts, err := l.listOffsets(ctx, peer, list, replica.EarliestLocal)
+	if err != nil || !l.m.Config().Bool(prop.FollowerFetchLastTieredOffsetEnable) {
 		return starts, err
 	}
-	pending, err := l.listOffsets(ctx, peer, list, EarliestPending)
+	pending, err := l.listOffsets(ctx, peer, list, replica.EarliestPending)
 	for _, fp := range list {
-		if p := pending[fp.key]; err == nil && p.err == nil && p.offset > starts[fp.key].offset && fp.at.offset == fp.at.logStart {
+		if p := pending[fp.key]; err == nil && p.err == nil && p.offset > starts[fp.key].offset && fp.at.Offset == fp.at.LogStart {
 			starts[fp.key] = p
 		}
 	}
@@ -94,20 +92,20 @@ func (l *fetchLoop) localStarts(ctx context.Context, peer Peer, list []*fetchedP
 }
 
 // epochsBefore asks the leader for the epoch before that of each start, and for its end offset.
-func (l *fetchLoop) epochsBefore(ctx context.Context, peer Peer, list []*fetchedPartition, starts map[partitionKey]leaderOffset) (map[partitionKey]leaderOffset, error) {
+func (l *fetchLoop) epochsBefore(ctx context.Context, peer replica.Peer, list []*fetchedPartition, starts map[partitionKey]leaderOffset) (map[partitionKey]leaderOffset, error) {
 	req := kmsg.NewPtrOffsetForLeaderEpochRequest()
-	req.Version, req.ReplicaID = 4, int32(l.m.opts.Node)
+	req.Version, req.ReplicaID = 4, int32(l.m.Node)
 	names, out := map[string]ids.TopicID{}, map[partitionKey]leaderOffset{}
 	partitions := map[string][]kmsg.OffsetForLeaderEpochRequestTopicPartition{}
 	for _, fp := range list {
 		if start := starts[fp.key]; start.err == nil && start.epoch > 0 {
-			name := fp.p.topic.name
+			name := fp.Partition.TP().Topic
 			if _, known := names[name]; !known {
 				req.Topics = append(req.Topics, kmsg.OffsetForLeaderEpochRequestTopic{Topic: name})
 			}
 			names[name], out[fp.key] = fp.key.topic, leaderOffset{err: errNotInResponse}
 			partitions[name] = append(partitions[name], kmsg.OffsetForLeaderEpochRequestTopicPartition{
-				Partition: fp.key.partition, CurrentLeaderEpoch: int32(fp.epoch), LeaderEpoch: int32(start.epoch) - 1,
+				Partition: fp.key.partition, CurrentLeaderEpoch: int32(fp.Epoch), LeaderEpoch: int32(start.epoch) - 1,
 			})
 		}
 	}
@@ -137,38 +135,13 @@ func (l *fetchLoop) epochsBefore(ctx context.Context, peer Peer, list []*fetched
 func (l *fetchLoop) startSkip(fp *fetchedPartition, last ids.OffsetAndEpoch) {
 	fp.skipping.Store(true)
 	logStart := fp.leaderStart
-	l.m.inBackground(func() {
+	l.m.Go(func() {
 		defer l.m.skips.Add(-1)
 		defer fp.skipping.Store(false)
 		ctx, cancel := context.WithTimeout(l.ctx, skipTimeout)
 		defer cancel()
-		if err := fp.skipRemote(ctx, logStart, last); err != nil {
+		if err := fp.SkipRemote(ctx, logStart, last); err != nil {
 			fp.skipFailure.Store(&err)
 		}
 	})
-}
-
-func (f *following) skipRemote(ctx context.Context, logStart ids.Offset, last ids.OffsetAndEpoch) error {
-	p := f.p
-	next, producers, checkpoint, err := p.m.remote.StateBefore(ctx, p, last.Offset, last.Epoch)
-	if err != nil {
-		return err
-	}
-	history, err := epochs.Parse(checkpoint)
-	if err != nil {
-		return fmt.Errorf("the leader epochs of the remote segment before offset %d: %w", next, err)
-	}
-	_, err = f.withLog(func(log *partlog.Log) (progress, error) {
-		if log.EndOffset() > last.Offset { // the answer was to a fetch from before an earlier attempt
-			return progress{}, nil
-		}
-		if err := log.RestartAfter(partlog.RemotePart{Start: min(logStart, next), End: next, Epochs: history.Entries(), Producers: producers}); err != nil {
-			return progress{}, err
-		}
-		p.m.log.Debug("A follower continues after remote storage", zap.Stringer("partition", p.TP()), zap.Int64("offset", int64(next)))
-		p.core.highWatermark = next
-		return p.publishTruncationLocked(log, next), nil
-	})
-	p.tierChanged()
-	return err
 }

@@ -1,0 +1,166 @@
+package follower
+
+import (
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"testing/synctest"
+
+	"github.com/gregorbroker/gregor/broker/replica"
+	"github.com/gregorbroker/gregor/storage/vfs"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// syncGate holds each sync of a log file while `held` is set, until the channel `results` has its result.
+type syncGate struct {
+	vfs.FS
+	held    atomic.Bool
+	results chan error
+	waiting atomic.Int32
+}
+
+type gatedFile struct {
+	vfs.File
+	g *syncGate
+}
+
+func (g *syncGate) OpenFile(name string, flag int) (vfs.File, error) {
+	f, err := g.FS.OpenFile(name, flag)
+	if err != nil {
+		return nil, err
+	}
+	return gatedFile{f, g}, nil
+}
+
+func (f gatedFile) Sync() error {
+	if g := f.g; g.held.Load() && strings.HasSuffix(f.Name(), ".log") {
+		g.waiting.Add(1)
+		defer g.waiting.Add(-1)
+		if err := <-g.results; err != nil {
+			return err
+		}
+	}
+	return f.File.Sync()
+}
+
+// end lets one waiting sync return, and waits for its effects.
+func (g *syncGate) end(err error) {
+	g.results <- err
+	synctest.Wait()
+}
+
+// gatedTopic returns a broker behind a syncGate, which follows the topic t.
+func gatedTopic(t *testing.T, partitions int) (*world, *syncGate) {
+	g := &syncGate{FS: vfs.NewMem(), results: make(chan error)}
+	t.Cleanup(func() { close(g.results) })
+	w := newWorldOn(t, g)
+	w.create("t", 1, partitions, 2, 1)
+	return w, g
+}
+
+// A follower flushes the partitions of a response at the same time, and reports only those that it has flushed.
+func TestFollowerFlushesPartitionsTogether(t *testing.T) {
+	const partitions = 24
+	for _, result := range []error{nil, syscall.EIO} {
+		synctest.Test(t, func(t *testing.T) {
+			w, g := gatedTopic(t, partitions)
+			w.alter("t", "flush.messages", "1")
+			f, resp := newFetcher(w.fetchers, 2), fetched(7, nil)
+			one := resp.Topics[0].Partitions[0]
+			resp.Topics[0].Partitions = nil
+			w.m.Each(func(p *replica.Partition) bool {
+				f.add(p, 0)
+				one.Partition, one.RecordBatches = p.TP().Partition, batchAt(0)
+				resp.Topics[0].Partitions = append(resp.Topics[0].Partitions, one)
+				return true
+			})
+			f.nextRequest(0)
+			g.held.Store(true)
+			if err := f.handle(resp); err != nil {
+				t.Fatal(err)
+			}
+			next := make(chan *kmsg.FetchRequest, 1)
+			go func() {
+				req, _ := f.nextRequest(0)
+				next <- req
+			}()
+			synctest.Wait()
+			for left := int32(partitions); left > 0; left-- {
+				if g.waiting.Load() != left || len(next) > 0 {
+					t.Fatalf("%d of %d syncs are under way, and %d requests were sent", g.waiting.Load(), left, len(next))
+				}
+				g.end(result)
+			}
+			reported := 0
+			for _, topic := range (<-next).Topics {
+				reported += len(topic.Partitions)
+			}
+			if result == nil && reported != partitions || result != nil && reported != 0 {
+				t.Errorf("syncs return %v, and %d partitions are reported", result, reported)
+			}
+		})
+	}
+}
+
+// A follower syncs its truncations at the same time. It fetches its other partitions meanwhile, and a truncated one
+// only after the sync.
+func TestFollowerSyncsTruncationsInTheBackground(t *testing.T) {
+	const truncated = 8
+	for _, result := range []error{nil, syscall.EIO} {
+		synctest.Test(t, func(t *testing.T) {
+			w, g := gatedTopic(t, truncated+1)
+			f := newFetcher(w.fetchers, 2)
+			w.m.Each(func(p *replica.Partition) bool {
+				f.add(p, 0)
+				return true
+			})
+			// exchange returns the number of partitions in the next request, and answers for all partitions.
+			exchange := func(answer func(*kmsg.FetchResponseTopicPartition)) (named int) {
+				req, _ := f.nextRequest(w.fetchers.Monotonic())
+				if req == nil {
+					return 0
+				}
+				resp := fetched(7, nil)
+				resp.Topics[0].Partitions = nil
+				for _, topic := range req.Topics {
+					for _, p := range topic.Partitions {
+						r := kmsg.NewFetchResponseTopicPartition()
+						r.Partition = p.Partition
+						answer(&r)
+						resp.Topics[0].Partitions = append(resp.Topics[0].Partitions, r)
+					}
+				}
+				if err := f.handle(resp); err != nil {
+					t.Fatal(err)
+				}
+				synctest.Wait()
+				return len(resp.Topics[0].Partitions)
+			}
+			exchange(func(r *kmsg.FetchResponseTopicPartition) { r.RecordBatches = append(batchAt(0), batchAt(1)...) })
+			g.held.Store(true)
+			exchange(func(r *kmsg.FetchResponseTopicPartition) {
+				if r.Partition < truncated {
+					r.DivergingEpoch.Epoch, r.DivergingEpoch.EndOffset = 0, 1
+				} else {
+					r.RecordBatches = batchAt(2)
+				}
+			})
+			empty := func(*kmsg.FetchResponseTopicPartition) {}
+			if named := exchange(empty); named != 1 || g.waiting.Load() != truncated {
+				t.Fatalf("the request names %d partitions, and %d syncs are under way", named, g.waiting.Load())
+			}
+			w.late.Add(coldPoll.Milliseconds())
+			if named := exchange(empty); named != 0 || g.waiting.Load() != truncated {
+				t.Fatalf("later a request names %d partitions, and %d syncs are under way", named, g.waiting.Load())
+			}
+			for range truncated {
+				g.end(result)
+			}
+			w.late.Add(coldPoll.Milliseconds())
+			if named := exchange(empty); result == nil && named != truncated || result != nil && named != 0 {
+				t.Errorf("syncs return %v, and %d partitions are fetched", result, named)
+			}
+		})
+	}
+}

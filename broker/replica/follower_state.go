@@ -1,0 +1,62 @@
+package replica
+
+import (
+	"errors"
+	"time"
+
+	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/partlog"
+	"go.uber.org/zap"
+)
+
+// These methods give a fetcher the state of its partition. Unlike those of follower_log.go, they change no records.
+
+// Log returns nil until the log is opened.
+func (f *Following) Log() *partlog.Log { return f.Partition.log.Load() }
+
+// Open opens the log if necessary.
+func (f *Following) Open() (*partlog.Log, error) { return f.Partition.opened() }
+
+// ColdForAppend reports whether an append would first have to create or load files.
+func (f *Following) ColdForAppend() bool {
+	log := f.Log()
+	return log != nil && !log.ReadyForAppend()
+}
+
+// InISR reports whether the metadata has this replica in the ISR.
+func (f *Following) InISR() bool { return f.Partition.inISR(f.Partition.m.opts.Node) }
+
+// Throttled reports whether the follower's quota applies.
+func (f *Following) Throttled() bool { return f.Partition.followerThrottles() }
+
+// QuotaDelay charges n copied bytes to the follower's quota. It returns the time until the quota must be checked again,
+// 0 if the next fetch may be sent.
+func (f *Following) QuotaDelay(n int) time.Duration {
+	if !f.Throttled() {
+		return 0
+	}
+	return min(f.Partition.m.quotas.follower.charge(n), MaxQuotaDelay)
+}
+
+// QueueFlush runs a job in the background, together with other flushes of the partition's disk.
+func (f *Following) QueueFlush(job func()) { f.Partition.m.disks.queueFlush(f.Partition, job) }
+
+// FlushIfDue flushes the open log if its topic asks for that.
+func (f *Following) FlushIfDue() error {
+	err := f.Log().FlushIfDue()
+	f.Partition.m.Delays.noteFlush(f.Partition)
+	return err
+}
+
+// HandleLogError reacts to an error of the log, and returns the error for the caller.
+func (f *Following) HandleLogError(err error) error { return f.Partition.handleLogError(err) }
+
+// HasEnded reports whether an error means that the partition is no longer copied in this leader epoch.
+func (f *Following) HasEnded(err error) bool {
+	return errors.Is(err, errNotFollowing) || f.Partition.offline.Load()
+}
+
+// ReportFailure logs that the copying from a leader keeps failing.
+func (f *Following) ReportFailure(leader ids.NodeID, err error) {
+	f.Partition.m.incidents.add(copyFailed, f.Partition.TP(), 0, zap.Int32("leader", int32(leader)), zap.Error(err))
+}
