@@ -65,7 +65,10 @@ type Cache struct {
 	// partitions is the number of partitions in all sessions, at most partitionLimit.
 	partitions, partitionLimit int
 	held                       map[fair.Owner]holding // by the consumers of each application
-	evicted                    int64
+	// If an application has more than half of the slots or of partitionLimit, it is mostSessions or mostPartitions.
+	mostSessions, mostPartitions fair.Owner
+	bounds                       bounds
+	evicted, scans               int64
 }
 
 // New returns a cache with max.incremental.fetch.session.cache.slots slots. The function clock()
@@ -242,9 +245,20 @@ func (c *Cache) count(s *session, sessions, partitions int) {
 		return
 	}
 	h := c.held[s.owner]
-	c.held[s.owner] = holding{h.sessions + sessions, h.partitions + partitions}
-	if h.sessions+sessions == 0 {
+	h = holding{h.sessions + sessions, h.partitions + partitions}
+	c.held[s.owner] = h
+	if h.sessions == 0 {
 		delete(c.held, s.owner)
+	}
+	if h.sessions > c.slots/2 {
+		c.mostSessions = s.owner
+	}
+	// A second application can have half only for a moment: openIncremental then removes its session.
+	if half := c.partitionLimit / 2; h.partitions > half && c.held[c.mostPartitions].partitions <= half {
+		c.mostPartitions = s.owner
+	}
+	if sessions == 0 && partitions < 0 {
+		c.bounds.smallest = min(c.bounds.smallest, len(s.order))
 	}
 }
 
