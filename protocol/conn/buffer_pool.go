@@ -3,21 +3,25 @@ package conn
 import (
 	"math/bits"
 	"sync"
+
+	"github.com/gregorbroker/gregor/internal/spare"
 )
 
 // block is memory for a request or a reply. Freed blocks are reused, so that large Produce requests
 // cause no allocations and no page faults. There is one pool for each size class.
 type block struct {
 	mem   []byte
-	class int8 // index of its pool; -1 = not pooled
+	class int8 // index of its pool, or spareClass; -1 = not reused
 }
 
 const (
 	minClass = 10 // 1 KiB
-	maxClass = 23 // 8 MiB; larger requests are too rare to keep their memory
+	maxClass = 23 // 8 MiB
+	// spareClass marks a larger block. Package spare reuses it, but does not keep its memory.
+	spareClass = maxClass - minClass + 1
 )
 
-var pools [maxClass - minClass + 1]sync.Pool
+var pools [spareClass]sync.Pool
 
 // takeBlock returns a block of n bytes with arbitrary content.
 func takeBlock(n int) *block {
@@ -26,7 +30,7 @@ func takeBlock(n int) *block {
 		class = minClass
 	}
 	if class > maxClass {
-		return &block{mem: make([]byte, n), class: -1}
+		return &block{mem: spare.Get(n), class: spareClass}
 	}
 	i := int8(class - minClass)
 	if b, ok := pools[i].Get().(*block); ok {
@@ -43,6 +47,11 @@ func (b *block) free() {
 	}
 	b.mem = b.mem[:cap(b.mem)]
 	poison(b.mem)
+	if b.class == spareClass {
+		spare.Put(b.mem)
+		b.mem = nil // a finished call may still refer to b
+		return
+	}
 	pools[b.class].Put(b)
 }
 

@@ -13,6 +13,7 @@ import (
 // do not delay a large one indefinitely.
 type budget struct {
 	*fair.Budget
+	limit int64
 	// overdraft has an element while one request exceeds the budget. Requests whose buffers grow could otherwise
 	// hold the whole budget and wait for each other.
 	overdraft chan struct{}
@@ -25,7 +26,7 @@ func newBudget(limit int64) *budget {
 	if limit <= 0 {
 		return nil
 	}
-	return &budget{Budget: fair.NewBudget(limit), overdraft: make(chan struct{}, 1)}
+	return &budget{Budget: fair.NewBudget(limit), limit: limit, overdraft: make(chan struct{}, 1)}
 }
 
 // acquire takes n bytes for a call. If acquire must wait, it first calls the callback `waits`. It returns an error if

@@ -50,8 +50,7 @@ type input struct {
 	raw  rawReader
 	// reads counts the reads from the connection. It wraps.
 	reads uint32
-	// largest is the size of the largest frame received, rounded up. Frames that are too
-	// large for the buffer pool (maxClass) do not count.
+	// largest is the size of the largest frame received, rounded up. Frames above Server.maxEarlyFrame do not count.
 	largest int
 	// answersLater is true if the handler of the last request has returned without a reply.
 	answersLater bool
@@ -177,7 +176,7 @@ func (c *Conn) readLargeFrame(call *Call, size int, pooled bool) ([]byte, error)
 			return nil, err
 		}
 		if n = len(raw); n == size {
-			in.record(size)
+			in.record(size, c.srv.maxEarlyFrame())
 			return raw, nil
 		}
 		grown := grownSize(n, size)
@@ -215,10 +214,19 @@ func (s *Server) allocateEarly(n int) bool {
 	return false
 }
 
+// maxEarlyFrame returns the size of the largest frame whose buffer may be allocated early, in bytes. Such a frame takes
+// the budget before it arrives, so one client that stops sending must leave most of the budget to the others.
+func (s *Server) maxEarlyFrame() int {
+	if s.budget == nil {
+		return maxEarly
+	}
+	return int(min(max(s.budget.limit/4, 1<<maxClass), maxEarly))
+}
+
 // record is called after a frame of the given size, in bytes, was received. It updates in.largest.
-func (in *input) record(size int) {
-	if size <= 1<<maxClass {
-		in.largest = max(in.largest, 1<<bits.Len(uint(size-1)))
+func (in *input) record(size, maxEarlyFrame int) {
+	if size <= maxEarlyFrame {
+		in.largest = max(in.largest, min(1<<bits.Len(uint(size-1)), maxEarlyFrame))
 	}
 }
 
