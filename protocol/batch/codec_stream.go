@@ -38,10 +38,11 @@ func newZstdStream(window uint64) *zstd.Decoder {
 
 // historyBytes returns how much of its output the decompressor of a stream must keep, because later data refers to it.
 // The compressor has decided this. It is negligible for gzip and lz4. The stream reports invalid data.
-func historyBytes(c Codec, src []byte) int64 {
+// A block of snappy with at most wholeBlock bytes is kept whole.
+func historyBytes(c Codec, src []byte, wholeBlock int64) int64 {
 	switch c {
 	case Snappy:
-		return int64(snappyHistory(src))
+		return int64(snappyHistory(src, int(wholeBlock)))
 	case Zstd:
 		bound, window, _ := zstdBound(src)
 		return min(bound, window)
@@ -51,8 +52,8 @@ func historyBytes(c Codec, src []byte) int64 {
 
 // decompressStream returns a reader of the decompressed data of src, and a function that the caller
 // must call after the last read. The reader returns ErrTooLarge if the data has more than `limit`
-// bytes.
-func decompressStream(c Codec, src []byte, limit int64) (io.Reader, func(), error) {
+// bytes. history is the result of historyBytes, or 0.
+func decompressStream(c Codec, src []byte, limit, history int64) (io.Reader, func(), error) {
 	switch c {
 	case Gzip:
 		r := gzipReaders.Get().(*sourced[*gzip.Reader])
@@ -65,7 +66,7 @@ func decompressStream(c Codec, src []byte, limit int64) (io.Reader, func(), erro
 		r.dec.Multistream(false)
 		return &limited{codec: c, limit: limit, left: limit, r: (*gzipMembers)(r)}, release, nil
 	case Snappy:
-		s := &snappyStream{blocks: newSnappyBlocks(src)}
+		s := &snappyStream{blocks: newSnappyBlocks(src), wholeBlock: max(int(history), keptScratch)}
 		b := &blockReader{next: s.next}
 		return &limited{codec: c, limit: limit, left: limit, r: b}, b.release, nil
 	case Lz4:

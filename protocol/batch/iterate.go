@@ -5,17 +5,33 @@ import (
 	"sync"
 	"unsafe"
 
+	"github.com/gregorbroker/gregor/internal/spare"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
-// scratch is a pool of buffers for decompressed records. Buffers of more than keptScratch bytes are not kept, so that a
-// large batch does not occupy memory afterwards.
+// scratch is a pool of buffers for decompressed records. Buffers of more than maxScratch bytes go to
+// package spare, so that a large batch does not occupy memory afterwards.
 var scratch = sync.Pool{New: func() any { return new([]byte) }}
 
-const keptScratch = 4 << 20
+const (
+	// keptScratch is the size of the largest batch that a Scanner decompresses whole, in bytes.
+	keptScratch = 4 << 20
+	// maxScratch adds the room that decompressors need after their output.
+	maxScratch = keptScratch + zstdSlack
+)
+
+// reserveScratch prepares b for a total of n bytes, which is at most keptScratch. A large buffer gets its final capacity
+// at once, because append would exceed maxScratch, and the buffer would then leave the pool after each batch.
+func reserveScratch(b []byte, n int) []byte {
+	if n <= keptScratch/4 || n+zstdSlack <= cap(b) {
+		return b
+	}
+	return append(make([]byte, 0, maxScratch), b...)
+}
 
 func putScratch(b *[]byte) {
-	if cap(*b) > keptScratch {
+	if cap(*b) > maxScratch {
+		spare.Put(*b)
 		*b = nil
 	}
 	scratch.Put(b)
@@ -41,7 +57,10 @@ func (v View) Iterate(budget int64) (*Iterator, error) {
 }
 
 // Reset releases the present batch and continues with v.
-func (it *Iterator) Reset(v View, budget int64) error {
+func (it *Iterator) Reset(v View, budget int64) error { return it.reset(v, budget, 0) }
+
+// reset is Reset with the result of expectedSize, which must be at most keptScratch.
+func (it *Iterator) reset(v View, budget, expected int64) error {
 	it.Release()
 	if err := v.Check(); err != nil {
 		return err
@@ -52,7 +71,8 @@ func (it *Iterator) Reset(v View, budget int64) error {
 		return nil
 	}
 	it.buf = scratch.Get().(*[]byte)
-	out, err := Decompress((*it.buf)[:0], v.Codec(), v.Payload(), budget)
+	*it.buf = reserveScratch((*it.buf)[:0], int(expected))
+	out, err := Decompress(*it.buf, v.Codec(), v.Payload(), budget)
 	if err != nil {
 		it.Release()
 		return err

@@ -49,7 +49,7 @@ func TestLargeSnappyBlockIsDecodedLikeASmallOne(t *testing.T) {
 		}
 		for i, src := range inputs {
 			want, wantErr := Decompress(nil, Snappy, src, 64<<20)
-			r, release, _ := decompressStream(Snappy, src, 64<<20)
+			r, release, _ := decompressStream(Snappy, src, 64<<20, int64(i%2)*2*keptScratch) // in a ring, or whole
 			got, err := io.ReadAll(r)
 			release()
 			if (err == nil) != (wantErr == nil) || err == nil && !bytes.Equal(got, want) {

@@ -8,7 +8,7 @@ import (
 
 // buildLarge is like build for the value of a compressed message, which it reads as a stream. The result is compressed.
 func (u *Upgrader) buildLarge(outer *Legacy, value []byte) (View, error) {
-	s, err := openRecordStream(outer.Codec(), value, maxLegacyBytes)
+	s, err := openRecordStream(outer.Codec(), value, maxLegacyBytes, 0)
 	if err != nil {
 		return nil, err
 	}

@@ -127,38 +127,55 @@ func openLz4Frame(src []byte) (lz4Frame, error) {
 	return lz4Frame{}, corrupt(Lz4, err)
 }
 
-// appendBlock decompresses the next block, of at most maxBlock bytes, and appends it to dst. At the
-// end of the frame, it returns false.
-func (f *lz4Frame) appendBlock(dst []byte) (out []byte, more bool, err error) {
+// lz4Block is a block of a frame.
+type lz4Block struct {
+	data, checksum []byte // checksum is empty if the frame has none
+	compressed     bool
+	maxBytes       int // largest possible size after decompression
+}
+
+// nextBlock returns a block without data at the end of the frame, and with an error.
+func (f *lz4Frame) nextBlock() (lz4Block, error) {
 	if len(f.rest) < 4 {
-		return dst, false, corrupt(Lz4, errShort)
+		return lz4Block{}, corrupt(Lz4, errShort)
 	}
 	word := binary.LittleEndian.Uint32(f.rest)
-	size, compressed := int(word&^(1<<31)), word>>31 == 0
+	size := int(word &^ (1 << 31))
 	if size == 0 {
-		return dst, false, nil
+		return lz4Block{}, nil
 	}
 	if size > f.maxBlock {
-		return dst, false, corrupt(Lz4, fmt.Errorf("a block of %d bytes, at most %d", size, f.maxBlock))
+		return lz4Block{}, corrupt(Lz4, fmt.Errorf("a block of %d bytes, at most %d", size, f.maxBlock))
 	}
 	next := 4 + size
 	if f.blockChecksums {
 		next += 4
 	}
 	if len(f.rest) < next {
-		return dst, false, corrupt(Lz4, errShort)
+		return lz4Block{}, corrupt(Lz4, errShort)
 	}
-	block := f.rest[4 : 4+size]
-	if f.blockChecksums && xxh32(block) != binary.LittleEndian.Uint32(f.rest[4+size:]) {
-		return dst, false, corrupt(Lz4, errLz4Checksum)
+	b := lz4Block{data: f.rest[4 : 4+size], checksum: f.rest[4+size : next], compressed: word>>31 == 0, maxBytes: size}
+	if b.compressed {
+		b.maxBytes = min(f.maxBlock, 255*size+64) // the format's largest ratio, which limits the memory
 	}
 	f.rest = f.rest[next:]
-	if !compressed {
-		return append(dst, block...), true, nil
+	return b, nil
+}
+
+// appendBlock decompresses the next block, of at most maxBlock bytes, and appends it to dst. At the
+// end of the frame, it returns false.
+func (f *lz4Frame) appendBlock(dst []byte) (out []byte, more bool, err error) {
+	b, err := f.nextBlock()
+	switch {
+	case b.data == nil:
+		return dst, false, err
+	case f.blockChecksums && xxh32(b.data) != binary.LittleEndian.Uint32(b.checksum):
+		return dst, false, corrupt(Lz4, errLz4Checksum)
+	case !b.compressed:
+		return append(dst, b.data...), true, nil
 	}
-	// The decompressed size is at most 255 times the size of the block, which limits the memory.
-	dst = slices.Grow(dst, min(f.maxBlock, 255*size+64))
-	n, err := lz4.UncompressBlock(block, dst[len(dst):min(cap(dst), len(dst)+f.maxBlock)])
+	dst = slices.Grow(dst, b.maxBytes)
+	n, err := lz4.UncompressBlock(b.data, dst[len(dst):min(cap(dst), len(dst)+f.maxBlock)])
 	if err != nil {
 		return dst, false, corrupt(Lz4, err)
 	}

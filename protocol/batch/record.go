@@ -137,6 +137,19 @@ func (w *walker) record(r *Record) (headers int32, end int) {
 	return headers, end
 }
 
+// skipRecord reads a record with its headers, and keeps no field.
+func (w *walker) skipRecord() brief {
+	var r Record
+	headers, end := w.record(&r)
+	for ; headers > 0 && w.err == nil; headers-- {
+		w.header()
+	}
+	if w.at != end {
+		w.fail(errRest)
+	}
+	return brief{timestampDelta: r.TimestampDelta, offsetDelta: r.OffsetDelta, nullKey: r.Key == nil}
+}
+
 // header reads a header.
 func (w *walker) header() Header {
 	n := w.varint()

@@ -26,8 +26,8 @@ type recordStream struct {
 }
 
 // openRecordStream returns a stream that skips keys, values and headers. The caller must close it.
-func openRecordStream(c Codec, src []byte, limit int64) (*recordStream, error) {
-	r, release, err := decompressStream(c, src, limit)
+func openRecordStream(c Codec, src []byte, limit, history int64) (*recordStream, error) {
+	r, release, err := decompressStream(c, src, limit, history)
 	if err != nil {
 		return nil, err
 	}
@@ -46,8 +46,8 @@ func (s *recordStream) close() {
 	s.release()
 }
 
-// wholeRecords reads records as long as the next record is complete in the buffer and is accepted by
-// walker.tryFast. It returns the index of the next record.
+// wholeRecords reads records as long as the next record is complete in the buffer and valid. It returns the index
+// of the next record.
 func (s *recordStream) wholeRecords(sum *summary, i int32) (int32, error) {
 	if _, err := s.in.Peek(1); err != nil && err != io.EOF {
 		return i, err
@@ -57,7 +57,11 @@ func (s *recordStream) wholeRecords(sum *summary, i int32) (int32, error) {
 	for ; i < sum.count; i++ {
 		b, ok := w.tryFast()
 		if !ok {
-			break
+			slow := w
+			if b = slow.skipRecord(); slow.err != nil {
+				break
+			}
+			w = slow
 		}
 		sum.add(&b, i)
 	}

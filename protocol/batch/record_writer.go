@@ -68,7 +68,7 @@ func (w *recordWriter) write(p []byte) {
 			w.flush()
 		}
 		n := min(len(p), keptScratch-len(*w.plain))
-		*w.plain = append(*w.plain, p[:n]...)
+		*w.plain = append(reserveScratch(*w.plain, len(*w.plain)+n), p[:n]...)
 		p = p[n:]
 	}
 }

@@ -42,17 +42,34 @@ type Scanner struct {
 func (s *Scanner) Reset(v View) error {
 	s.Release()
 	s.history = 0
+	if err := v.Check(); err != nil {
+		return err
+	}
+	expected := expectedSize(v.Codec(), v.Payload())
+	if expected <= keptScratch {
+		if err := s.resetSmall(v, expected); !errors.Is(err, ErrTooLarge) {
+			return err
+		}
+	}
+	history := historyBytes(v.Codec(), v.Payload(), s.slot.of.wholeBlockBytes())
+	tooLarge := s.slot.of.checkBuffer(history)
+	if tooLarge == nil {
+		s.history = history
+		return s.openStream(v, 0)
+	}
+	// A small batch with many short blocks of zstd only seems to be large.
+	if expected > keptScratch && s.resetSmall(v, keptScratch) == nil {
+		return nil
+	}
+	return tooLarge
+}
+
+// resetSmall decompresses the whole batch, or returns ErrTooLarge.
+func (s *Scanner) resetSmall(v View, expected int64) error {
 	if v.Codec() != None {
 		s.slot.takeSmall()
 	}
-	if err := s.it.Reset(v, min(s.maxBytes(), keptScratch)); !errors.Is(err, ErrTooLarge) {
-		return err
-	}
-	s.history = historyBytes(v.Codec(), v.Payload())
-	if err := s.slot.of.checkBuffer(s.history); err != nil {
-		return err
-	}
-	return s.openStream(v, 0)
+	return s.it.reset(v, min(s.maxBytes(), keptScratch), expected)
 }
 
 func (s *Scanner) maxBytes() int64 { return cmp.Or(s.MaxBytes, math.MaxInt32) }
@@ -61,7 +78,7 @@ func (s *Scanner) maxBytes() int64 { return cmp.Or(s.MaxBytes, math.MaxInt32) }
 func (s *Scanner) openStream(v View, bufferBytes int64) (err error) {
 	s.closeStream()
 	s.slot.takeLarge(s.history + bufferBytes)
-	s.stream, err = openRecordStream(v.Codec(), v.Payload(), s.maxBytes())
+	s.stream, err = openRecordStream(v.Codec(), v.Payload(), s.maxBytes(), s.history)
 	s.it = Iterator{view: v, err: err}
 	if err == nil {
 		s.stream.wholeRecord = max(s.WholeRecordBytes, keptScratch)

@@ -53,6 +53,15 @@ func (s *Slots) maxBuffer() int64 {
 	return min(s.largeBytes, math.MaxInt32)
 }
 
+// wholeBlockBytes returns the size up to which a stream decodes a block of snappy in one piece. That is several times
+// faster than in a ring, but needs memory for the whole block.
+func (s *Slots) wholeBlockBytes() int64 {
+	if s == nil {
+		return keptScratch
+	}
+	return max(s.largeBytes/4, keptScratch)
+}
+
 func (s *Slots) checkBuffer(bytes int64) error {
 	if bytes > s.maxBuffer() {
 		return fmt.Errorf("%w: it needs %d bytes of memory, and the broker has %d for batches; "+

@@ -6,11 +6,13 @@ import (
 	"slices"
 
 	"github.com/klauspost/compress/s2"
+
+	"github.com/gregorbroker/gregor/internal/spare"
 )
 
-// The libraries decode a block of snappy only as a whole, and librdkafka and franz-go write a batch as one block. This
-// file decodes a large block in a ring that is as long as the block's longest reference. librdkafka refers at most
-// 64 KiB back. franz-go may refer to the beginning of the block.
+// The libraries decode a block of snappy only as a whole, and librdkafka and franz-go write a batch as one block. If
+// the node has too little memory for that, this file decodes the block in a ring that is as long as the block's longest
+// reference. librdkafka refers at most 64 KiB back. franz-go may refer to the beginning of the block.
 
 var errSnappyElement = errors.New("invalid element")
 
@@ -72,28 +74,35 @@ func checkSnappyBlock(block []byte) (elements []byte, history int, err error) {
 	return block[n:], history, nil
 }
 
-func isLargeSnappyBlock(block []byte) bool {
+// snappySize returns the decoded size that a block announces, or 0 if that is impossible.
+func snappySize(block []byte) int {
 	size, err := s2.DecodedLen(block)
-	return err == nil && size > keptScratch
+	if err != nil || size > snappyMaxRatio*len(block) {
+		return 0
+	}
+	return size
 }
 
 // snappyHistory is historyBytes for snappy.
-func snappyHistory(src []byte) (longest int) {
+func snappyHistory(src []byte, wholeBlock int) (longest int) {
 	for blocks := newSnappyBlocks(src); ; {
 		block, more, _ := blocks.next()
 		if !more {
 			return longest
 		}
-		if isLargeSnappyBlock(block) {
+		if size := snappySize(block); size > wholeBlock {
 			_, history, _ := checkSnappyBlock(block)
 			longest = max(longest, history)
+		} else if size > keptScratch {
+			longest = max(longest, size)
 		}
 	}
 }
 
 // snappyStream decodes blocks of any size.
 type snappyStream struct {
-	blocks snappyBlocks
+	blocks     snappyBlocks
+	wholeBlock int // larger blocks are decoded in a ring
 
 	// The large block that is being decoded.
 	elements []byte
@@ -110,8 +119,11 @@ func (s *snappyStream) next(buf []byte) (out []byte, more bool, err error) {
 	if !more {
 		return buf, false, err
 	}
-	if !isLargeSnappyBlock(block) {
-		out, err = snappyBlock(buf, block, keptScratch)
+	if size := snappySize(block); size <= s.wholeBlock {
+		if size > max(cap(buf), keptScratch) {
+			buf = spare.Get(size)[:0]
+		}
+		out, err = snappyBlock(buf, block, int64(s.wholeBlock))
 		return out, err == nil, err
 	}
 	var history int

@@ -41,14 +41,15 @@ func (it *Iterator) validate() (Info, error) {
 	sum := newSummary(it.view)
 	sum.info.Size = len(it.w.buf)
 	for it.next < sum.count {
-		i := it.next
 		b, ok := it.w.tryFast()
-		if ok {
-			it.next++
-		} else if b, ok = it.nextSlow(); !ok {
-			return sum.info, it.err
+		if !ok {
+			if b = it.w.skipRecord(); it.w.err != nil {
+				it.err = recordFault(it.w.err, it.next)
+				return sum.info, it.err
+			}
 		}
-		sum.add(&b, i)
+		sum.add(&b, it.next)
+		it.next++
 	}
 	_, _ = it.read(&Record{}) // verifies that nothing follows the last record
 	return sum.info, it.err
@@ -98,20 +99,6 @@ func (w *walker) field(at int, length int16) []byte {
 		return nil
 	}
 	return w.buf[at : at+int(length)]
-}
-
-// nextSlow reads a record of any form. It is used for records that the faster method walker.tryFast
-// does not accept.
-func (it *Iterator) nextSlow() (b brief, ok bool) {
-	var r Record
-	h, ok := it.read(&r)
-	if !ok {
-		return b, false
-	}
-	for ; h.count > 0 && it.w.err == nil; h.count-- {
-		it.w.header()
-	}
-	return brief{timestampDelta: r.TimestampDelta, offsetDelta: r.OffsetDelta, nullKey: r.Key == nil}, it.finish(h.end)
 }
 
 // summary collects the Info of a batch.
