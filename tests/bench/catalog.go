@@ -22,6 +22,7 @@ const (
 	oldRecords   = "old"
 	backlogs     = "backlogs"
 	serialShares = "serial"
+	limits       = "limits"
 )
 
 // stages returns all measurements in the order in which they are made.
@@ -44,6 +45,7 @@ func stages() []stage {
 		ofOldRecords(),
 		ofBacklogs(),
 		ofTimeSearches(),
+		ofLimits(),
 		{measurements: []measurement{ofCompaction()}},
 		{apart: true, measurements: []measurement{ofNewReplica()}},
 		ofNeighbours(),

@@ -16,6 +16,7 @@
 //	files-floor  a process only sends the log files of a topic in -dir; baseline of consume
 //	fan-out   -n consumers wait at the end of a partition that gets -rate records/s [CPU time of a delivery]
 //	fan-out-floor  the same with a process that only reads requests and writes responses
+//	sessions  -n consumers ask for fetch sessions as Java does, and poll a topic without new records [CPU time of a fetch]
 //	touch     writes a record to each partition of the topics that the mode topics has created
 //	steady    -n producers write -rate records/s to some of these partitions [CPU time; longest pause]
 //	steady-floor  the same with the processes of flood-floor
@@ -138,6 +139,7 @@ func main() {
 		"batches": batches, "flood": flood, "flood-floor": floodFloor, floorLogMode: floorLog, "fetch": fetchAll, "fan-out": fanOut, "touch": touch, "steady": steady,
 		"steady-floor": steadyFloor, "fan-out-floor": fanOutFloor, floorFanMode: floorFan, "careless": beCareless,
 		"files-floor": filesFloor, floorFilesMode: floorFiles,
+		"sessions": sessions,
 	}
 	if len(os.Args) < 2 || modes[os.Args[1]] == nil {
 		fmt.Fprintln(os.Stderr, "usage: kbench", strings.Join(slices.Sorted(maps.Keys(modes)), "|"), "[flags]")
