@@ -72,8 +72,8 @@ func (h describeLogDirs) addDirs(req *kmsg.DescribeLogDirsRequest, resp *kmsg.De
 	}
 }
 
-// wanted returns a filter for the requested partitions, nil if all are requested.
-func wanted(req *kmsg.DescribeLogDirsRequest) func(ids.TopicPartition) bool {
+// wanted returns the requested partitions, nil if all are requested.
+func wanted(req *kmsg.DescribeLogDirsRequest) map[ids.TopicPartition]bool {
 	if req.Topics == nil {
 		return nil
 	}
@@ -83,7 +83,7 @@ func wanted(req *kmsg.DescribeLogDirsRequest) func(ids.TopicPartition) bool {
 			set[ids.TopicPartition{Topic: t.Topic, Partition: p}] = true
 		}
 	}
-	return func(tp ids.TopicPartition) bool { return set[tp] }
+	return set
 }
 
 func logDirTopics(parts []replica.LogDirPartition, remote map[ids.TopicPartition]tier.PartitionStats) (out []kmsg.DescribeLogDirsResponseDirTopic) {

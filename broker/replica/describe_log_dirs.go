@@ -30,12 +30,17 @@ type LogDirPartition struct {
 }
 
 // LogDirs describes all log directories and their partitions. The directories are in the order of
-// log.dirs, and the partitions in no particular order. want() selects the partitions; if want is nil,
-// all partitions are included. LogDirs opens the logs of these partitions.
-func (m *Manager) LogDirs(want func(ids.TopicPartition) bool) []LogDir {
+// log.dirs, and the partitions in no particular order. If the set `wanted` is nil, all partitions are
+// included. LogDirs opens the logs of these partitions.
+func (m *Manager) LogDirs(wanted map[ids.TopicPartition]bool) []LogDir {
 	byID := map[ids.DirectoryID][]LogDirPartition{}
-	for p := range m.Each {
-		if want == nil || want(p.TP()) {
+	if wanted == nil {
+		for p := range m.Each {
+			p.describe(byID)
+		}
+	}
+	for tp := range wanted {
+		if p, err := m.Get(tp); err == nil {
 			p.describe(byID)
 		}
 	}
