@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/gregorbroker/gregor/internal/spare"
 	"github.com/gregorbroker/gregor/protocol/frame"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -149,7 +150,13 @@ func (x *Exchange) receive(sent time.Time) ([]byte, error) {
 		return nil, err
 	}
 	x.responseTime = time.Since(sent)
-	if cap(x.buf) < size || cap(x.buf) > exchangeKeeps {
+	if cap(x.buf) > exchangeKeeps {
+		spare.Put(x.buf)
+		x.buf = nil
+	}
+	if size > exchangeKeeps {
+		x.buf = spare.Get(size)
+	} else if cap(x.buf) < size {
 		x.buf = make([]byte, size)
 	}
 	raw := x.buf[:size]
