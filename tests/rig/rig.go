@@ -44,6 +44,7 @@
 //   - load contains producers and transactions that record a history, which tests/history checks.
 //   - careless contains applications with the usual mistakes, such as a producer for each request.
 //   - clients installs other client libraries, and contains the scenarios that also run against Apache Kafka.
+//   - growth contains the table of requests and sizes with which a test and the benchmark compare costs.
 //   - streamsapp runs Kafka Streams applications, and streamsmember imitates one member of a streams group.
 //
 // Running tests:
@@ -88,6 +89,11 @@ const clusterLimit = 3 * time.Minute
 // use a socket, or read zstd with franz-go. Such a test calls Start or Simulate without Run.
 func Run(t *testing.T, test func(*testing.T)) {
 	t.Parallel()
+	RunAlone(t, test)
+}
+
+// RunAlone is Run for a test that counts the allocations of the process. No other test runs meanwhile.
+func RunAlone(t *testing.T, test func(*testing.T)) {
 	if !bubble.ClockPassesLocks {
 		Simulate(t)
 		test(t)

@@ -55,6 +55,15 @@ func HoldFiles(c *Cluster, d Disk, suffix string) (release func(), err error) {
 	}, err
 }
 
+// ObserveReads makes all disks call f for each later read. See faultdisk.Disk.ObserveReads.
+func ObserveReads(c *Cluster, f func(faultdisk.Read)) {
+	for _, m := range c.all() {
+		for _, d := range m.disks {
+			d.ObserveReads(f)
+		}
+	}
+}
+
 // ResizeDisk gives disks in memory a size in bytes; 0 means no limit.
 func (c *Cluster) ResizeDisk(d Disk, bytes int64) error {
 	return c.changeDisks(d, func(_ *member, disks []*faultdisk.Disk) error {
