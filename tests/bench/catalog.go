@@ -46,6 +46,7 @@ func stages() []stage {
 		ofBacklogs(),
 		ofTimeSearches(),
 		ofLimits(),
+		{measurements: []measurement{ofGrowth(), ofThresholds()}},
 		{measurements: []measurement{ofCompaction()}},
 		{apart: true, measurements: []measurement{ofNewReplica()}},
 		ofNeighbours(),

@@ -153,7 +153,7 @@ type producer struct {
 	*wire
 	id        int64
 	epoch     int16
-	sequences map[int32]int32 // by partition
+	sequences map[led]int32
 	stamped   [][]byte
 }
 
@@ -162,7 +162,7 @@ func dialProducer(ctx context.Context, addr string) (*producer, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &producer{wire: w, sequences: map[int32]int32{}}
+	p := &producer{wire: w, sequences: map[led]int32{}}
 	req := kmsg.NewPtrInitProducerIDRequest()
 	req.Version = 4
 	return p, retry(ctx, func() error {
@@ -182,13 +182,13 @@ func (p *producer) send(partitions []led, batches [][]byte) error {
 	}
 	return p.write(produceTo(partitions, func(i int) []byte {
 		p.stamped[i] = append(p.stamped[i][:0], batches[i]...)
-		p.stamp(p.stamped[i], partitions[i].partition)
+		p.stamp(p.stamped[i], partitions[i])
 		return p.stamped[i]
 	}))
 }
 
 // stamp writes the producer and its next sequence number into a batch.
-func (p *producer) stamp(b []byte, partition int32) {
+func (p *producer) stamp(b []byte, partition led) {
 	const crcAt, attributesAt, producerAt, epochAt, sequenceAt = 17, 21, 43, 51, 53
 	binary.BigEndian.PutUint64(b[producerAt:], uint64(p.id))
 	binary.BigEndian.PutUint16(b[epochAt:], uint16(p.epoch))

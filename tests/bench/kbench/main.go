@@ -17,6 +17,7 @@
 //	fan-out   -n consumers wait at the end of a partition that gets -rate records/s [CPU time of a delivery]
 //	fan-out-floor  the same with a process that only reads requests and writes responses
 //	sessions  -n consumers ask for fetch sessions as Java does, and poll a topic without new records [CPU time of a fetch]
+//	growth    grows the size -grow of package growth in a new cluster [CPU time of each request, large ÷ small]
 //	touch     writes a record to each partition of the topics that the mode topics has created
 //	steady    -n producers write -rate records/s to some of these partitions [CPU time; longest pause]
 //	steady-floor  the same with the processes of flood-floor
@@ -76,7 +77,7 @@ type options struct {
 	ready, http, profile, config      string
 	perRequest, leader                int
 	leastBatch, topics, perConnection int
-	racks                             string
+	racks, grow                       string
 	ca, login                         string
 	warm                              time.Duration
 	inflight, addresses, mbps         int
@@ -118,8 +119,9 @@ func parse(args []string) options {
 	fs.IntVar(&o.topics, "topics", 0, "topics that the mode topics has created (rebalance)")
 	fs.IntVar(&o.perConnection, "per-connection", 1, "members that share a connection (members, rebalance)")
 	fs.StringVar(&o.racks, "racks", "", "comma-separated racks of the members (rebalance)")
+	fs.StringVar(&o.grow, "grow", "", "name of a size (growth)")
 	fs.StringVar(&o.config, "config", "", "KEY=VALUE of the topic (create)")
-	fs.IntVar(&o.perRequest, "per-request", 1, "batches in a request (flood)")
+	fs.IntVar(&o.perRequest, "per-request", 1, "partitions in a request (flood, sessions)")
 	fs.DurationVar(&o.warm, "warm", time.Second, "time before the measured part (flood, fan-out)")
 	fs.IntVar(&o.leastBatch, "least-batch", 4096, "smallest batch in bytes (batches)")
 	fs.StringVar(&o.ca, "ca", "", "PEM file of the authority, which turns on TLS (batches)")
@@ -139,7 +141,7 @@ func main() {
 		"batches": batches, "flood": flood, "flood-floor": floodFloor, floorLogMode: floorLog, "fetch": fetchAll, "fan-out": fanOut, "touch": touch, "steady": steady,
 		"steady-floor": steadyFloor, "fan-out-floor": fanOutFloor, floorFanMode: floorFan, "careless": beCareless,
 		"files-floor": filesFloor, floorFilesMode: floorFiles,
-		"sessions": sessions,
+		"sessions": sessions, "growth": measureGrowth,
 	}
 	if len(os.Args) < 2 || modes[os.Args[1]] == nil {
 		fmt.Fprintln(os.Stderr, "usage: kbench", strings.Join(slices.Sorted(maps.Keys(modes)), "|"), "[flags]")

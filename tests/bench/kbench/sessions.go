@@ -16,8 +16,8 @@ import (
 // fetchWait is the default of fetch.max.wait.ms.
 const fetchWait = 500 * time.Millisecond
 
-// sessions is a mode of kbench: -n consumers each poll the end of a partition. A consumer without a session asks for one
-// with every fetch.
+// sessions is a mode of kbench: -n consumers each poll the ends of -per-request partitions. A consumer without a
+// session asks for one with every fetch.
 func sessions(ctx context.Context, o options) error {
 	all, err := o.writeToEach(ctx)
 	if err != nil {
@@ -30,7 +30,7 @@ func sessions(ctx context.Context, o options) error {
 	go func() {
 		ended <- together(o.n, func(i int) error {
 			time.Sleep(fetchWait * time.Duration(i) / time.Duration(o.n)) // so that the consumers do not move in step
-			return pollInSession(polling, all[i%len(all)], &fetches, &rejected)
+			return pollInSession(polling, all[:o.perRequest], &fetches, &rejected)
 		})
 	}()
 	var n, withoutSession float64
@@ -50,16 +50,19 @@ func sessions(ctx context.Context, o options) error {
 	return nil
 }
 
-// pollInSession fetches after the only record of a partition until ctx ends, and then closes its session.
-func pollInSession(ctx context.Context, from led, fetches, rejected *atomic.Int64) error {
-	w, err := dialWire(from.addr, "kbench")
+// pollInSession fetches after the only record of each partition until ctx ends, and then closes its session.
+func pollInSession(ctx context.Context, from []led, fetches, rejected *atomic.Int64) error {
+	w, err := dialWire(from[0].addr, "kbench")
 	if err != nil {
 		return err
 	}
 	defer w.conn.Close()
-	p := kmsg.NewFetchRequestTopicPartition()
-	p.Partition, p.FetchOffset, p.PartitionMaxBytes = from.partition, 1, 1<<20
-	full := []kmsg.FetchRequestTopic{{Topic: from.topic, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
+	full := []kmsg.FetchRequestTopic{{Topic: from[0].topic}}
+	for _, l := range from {
+		p := kmsg.NewFetchRequestTopicPartition()
+		p.Partition, p.FetchOffset, p.PartitionMaxBytes = l.partition, 1, 1<<20
+		full[0].Partitions = append(full[0].Partitions, p)
+	}
 	req := kmsg.NewPtrFetchRequest()
 	req.Version, req.MaxWaitMillis, req.MinBytes, req.MaxBytes = 12, int32(fetchWait.Milliseconds()), 1, fetchBytes
 	req.SessionEpoch, req.Topics = 0, full
