@@ -43,17 +43,22 @@ func growEachSize(b *bench, sw node.Software) (figures, error) {
 func (b *bench) grow(sw node.Software, size growth.Size) (figures, error) {
 	var nodes node.Cluster
 	defer func() { b.shared.removeLater(nodes...) }()
-	// A second voter would have to be a super user, to whom no ACL applies.
-	first, err := nodes.Add(sw, node.Place{}, growth.Properties())
-	if err != nil {
-		return nil, err
-	}
-	second, err := nodes.Add(sw, node.Place{ID: 2, Roles: "broker", Controller: first}, growth.Properties())
-	if err != nil {
-		return nil, err
+	for range 2 {
+		// A second voter would have to be a super user, to whom no ACL applies.
+		first, err := nodes.Add(sw, node.Place{}, growth.Properties())
+		if err == nil {
+			_, err = nodes.Add(sw, node.Place{ID: 2, Roles: "broker", Controller: first}, growth.Properties())
+		}
+		if err != nil {
+			return nil, err
+		}
 	}
 	if err := nodes.Start(); err != nil {
 		return nil, err
 	}
-	return b.exec("growth", "-grow", size.Name, "-b", first.Addr(), "-pid", fmt.Sprint(first.PID(), ",", second.PID()))
+	var pids []string
+	for _, s := range nodes {
+		pids = append(pids, fmt.Sprint(s.PID()))
+	}
+	return b.exec("growth", "-grow", size.Name, "-b", nodes[0].Addr()+","+nodes[2].Addr(), "-pid", strings.Join(pids, ","))
 }

@@ -31,6 +31,13 @@ func (m *costMeter) total() requestCost {
 	return requestCost{m.operations.Load(), m.bytesRead.Load(), s.Mallocs, s.TotalAlloc}
 }
 
+func (m *costMeter) compare(small, large func() error) (ofSmall, ofLarge requestCost, err error) {
+	if ofSmall, err = m.measure(small); err == nil {
+		ofLarge, err = m.measure(large)
+	}
+	return ofSmall, ofLarge, err
+}
+
 // measure returns the least counts of some rounds. Other rounds include a timer's work, or a buffer that has doubled.
 func (m *costMeter) measure(send func() error) (least requestCost, _ error) {
 	const rounds, perRound = 5, 4
@@ -61,15 +68,18 @@ func TestRequestsCostWhatTheyAskFor(t *testing.T) {
 }
 
 func checkGrowth(t *testing.T, size growth.Size) {
-	c := rig.Start(t, rig.Options{Nodes: 2, Properties: growth.Properties()})
 	var m costMeter
-	cluster.ObserveReads(c.Cluster, m.observe)
-	cells, err := growth.Measure(c.Ctx, growth.Cluster{Dial: c.Dial, Address: c.Addr(1)}, size, m.measure)
-	c.Must(err)
+	start := func() growth.Cluster {
+		c := rig.Start(t, rig.Options{Nodes: 2, Properties: growth.Properties()})
+		cluster.ObserveReads(c.Cluster, m.observe)
+		return growth.Cluster{Dial: c.Dial, Address: c.Addr(1)}
+	}
+	cells, err := growth.Measure(rig.Context(t), start(), start(), size, m.compare)
+	rig.Must(t, err)
 	for _, cell := range cells {
 		t.Logf("%s: %v, then %v", cell.Request, cell.Small, cell.Large)
 		for i, unit := range costUnits {
-			if cell.Large[i] > growth.Limit*cell.Small[i] {
+			if cell.Large[i] > uint64(cell.Limit)*cell.Small[i] {
 				t.Errorf("%s costs %d %s with %d %s, and %d with %d times as many", cell.Request,
 					cell.Small[i], unit, size.Small, size.Name, cell.Large[i], growth.Factor)
 			}

@@ -11,7 +11,8 @@ import (
 	"github.com/gregorbroker/gregor/tests/rig/growth"
 )
 
-// measureGrowth is a mode of kbench. It prints a ratio for each request, whose name has underscores instead of spaces.
+// measureGrowth is a mode of kbench, for which -b names the brokers 1 of two clusters. It prints a ratio for each
+// request, whose name has underscores instead of spaces.
 func measureGrowth(ctx context.Context, o options) error {
 	at := slices.IndexFunc(growth.Sizes, func(s growth.Size) bool { return s.Name == o.grow })
 	if at < 0 {
@@ -22,26 +23,33 @@ func measureGrowth(ctx context.Context, o options) error {
 	dial := func(ctx context.Context, address string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "tcp", address)
 	}
-	cells, err := growth.Measure(ctx, growth.Cluster{Dial: dial, Address: o.firstBroker()}, growth.Sizes[at], o.leastCPU)
+	first, second, _ := strings.Cut(o.addr, ",")
+	small, large := growth.Cluster{Dial: dial, Address: first}, growth.Cluster{Dial: dial, Address: second}
+	cells, err := growth.Measure(ctx, small, large, growth.Sizes[at], o.compareCPU)
 	for _, c := range cells {
-		fmt.Printf("%s=%.2f ", strings.ReplaceAll(c.Request, " ", "_"), c.Large/c.Small)
+		if c.Limit == growth.Limit { // the exceptions are for counts
+			fmt.Printf("%s=%.2f ", strings.ReplaceAll(c.Request, " ", "_"), c.Large/c.Small)
+		}
 	}
 	fmt.Println()
 	return err
 }
 
-// leastCPU returns the servers' CPU seconds for one call, in the cheapest of some rounds. The others include background work.
-func (o options) leastCPU(send func() error) (float64, error) {
-	const rounds, perRound = 5, 30
-	least := math.Inf(1)
-	for range rounds {
-		before := cpu(o.pid)
-		for range perRound {
-			if err := send(); err != nil {
-				return 0, err
+// compareCPU returns the servers' CPU seconds for one call of each function, in the cheapest of some turns. The other
+// turns include background work.
+func (o options) compareCPU(small, large func() error) (ofSmall, ofLarge float64, _ error) {
+	const turns, perTurn = 10, 12
+	least := [2]float64{math.Inf(1), math.Inf(1)}
+	for range turns {
+		for i, send := range []func() error{small, large} {
+			before := cpu(o.pid)
+			for range perTurn {
+				if err := send(); err != nil {
+					return 0, 0, err
+				}
 			}
+			least[i] = min(least[i], (cpu(o.pid)-before)/perTurn)
 		}
-		least = min(least, (cpu(o.pid)-before)/perRound)
 	}
-	return least, nil
+	return least[0], least[1], nil
 }

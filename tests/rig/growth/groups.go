@@ -18,7 +18,7 @@ func (w *workload) joinGroups() error {
 	if err := w.consumerHeartbeat(); err != nil {
 		return err
 	}
-	return w.addClassicMembers(1)
+	return w.formClassicGroup(1)
 }
 
 func joinConsumerGroup(member string) *kmsg.ConsumerGroupHeartbeatRequest {
@@ -75,10 +75,10 @@ type classicGroup struct {
 	size         int
 }
 
-// addClassicMembers adds n members to a new classic group, so that no earlier member must rejoin.
-func (w *workload) addClassicMembers(n int) error {
+// formClassicGroup replaces the classic group by one with n members.
+func (w *workload) formClassicGroup(n int) error {
 	g := &w.classic
-	*g = classicGroup{name: w.newName(), size: g.size + n}
+	*g = classicGroup{name: w.newName(), size: n}
 	leader, err := w.newJoin(w.groups)
 	if err != nil {
 		return err

@@ -7,9 +7,13 @@
 package growth
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net"
+
+	"golang.org/x/sync/errgroup"
 )
 
 // The rule of the table.
@@ -38,52 +42,58 @@ type Cluster struct {
 	Address string // of broker 1
 }
 
-// Cell has the costs of a request, before and after a size has grown.
+// Cell has the costs of a request at the small and at the large size.
 type Cell[Cost any] struct {
 	Request      string
 	Small, Large Cost
+	Limit        int // for Large ÷ Small
 }
 
-// Meter calls send several times, and returns the cost of one call.
-type Meter[Cost any] func(send func() error) (Cost, error)
+// Meter calls each function several times, and returns the cost of one call. Each function sends a request.
+type Meter[Cost any] func(small, large func() error) (ofSmall, ofLarge Cost, err error)
 
-// Measure fills a cluster, and returns the cells of a column. It leaves out the requests that have a reason to grow.
-func Measure[Cost any](ctx context.Context, c Cluster, size Size, meter Meter[Cost]) ([]Cell[Cost], error) {
-	w := &workload{ctx: ctx, cluster: c}
-	defer w.close()
-	if err := w.prepare(); err != nil {
-		return nil, fmt.Errorf("before the first request: %w", err)
+// Measure fills two clusters, and returns the cells of a column. It leaves out the requests that may grow without limit.
+// With two clusters, a Meter can alternate between the sizes while the speed of the machine drifts.
+func Measure[Cost any](ctx context.Context, small, large Cluster, size Size, meter Meter[Cost]) ([]Cell[Cost], error) {
+	few, many := &workload{ctx: ctx, cluster: small}, &workload{ctx: ctx, cluster: large}
+	defer few.close()
+	defer many.close()
+	var filling errgroup.Group
+	filling.Go(func() error { return few.grow(size, size.Small) })
+	filling.Go(func() error { return many.grow(size, size.Small*Factor) })
+	if err := filling.Wait(); err != nil {
+		return nil, err
 	}
 	var cells []Cell[Cost]
-	var senders []func(*workload) error
 	for _, r := range requests {
-		if r.growsWith[size.Name] == "" {
-			cells, senders = append(cells, Cell[Cost]{Request: r.name}), append(senders, r.send)
+		exception := r.growsWith[size.Name]
+		if exception.reason != "" && exception.limit == 0 {
+			continue
 		}
-	}
-	have := 0
-	for _, n := range []int{size.Small, size.Small * Factor} {
-		if err := size.add(w, n-have); err != nil {
-			return nil, fmt.Errorf("growing to %d %s: %w", n, size.Name, err)
+		toSmall, toLarge := func() error { return r.send(few) }, func() error { return r.send(many) }
+		cell := Cell[Cost]{Request: r.name, Limit: cmp.Or(exception.limit, Limit)}
+		err := errors.Join(retry(ctx, toSmall), retry(ctx, toLarge)) // the first request may fill a cache
+		if err == nil {
+			cell.Small, cell.Large, err = meter(toSmall, toLarge)
 		}
-		have = n
-		if err := w.settle(); err != nil {
-			return nil, fmt.Errorf("after growing to %d %s: %w", n, size.Name, err)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", r.name, err)
 		}
-		for i := range cells {
-			send := func() error { return senders[i](w) }
-			err := retry(ctx, send) // may load a log or fill a cache
-			cost := &cells[i].Large
-			if n == size.Small {
-				cost = &cells[i].Small
-			}
-			if err == nil {
-				*cost, err = meter(send)
-			}
-			if err != nil {
-				return nil, fmt.Errorf("%s with %d %s: %w", cells[i].Request, n, size.Name, err)
-			}
-		}
+		cells = append(cells, cell)
 	}
 	return cells, nil
+}
+
+func (w *workload) grow(size Size, n int) error {
+	err := w.prepare()
+	if err == nil {
+		err = size.add(w, n)
+	}
+	if err == nil {
+		err = w.settle()
+	}
+	if err != nil {
+		return fmt.Errorf("adding %d %s: %w", n, size.Name, err)
+	}
+	return nil
 }

@@ -10,9 +10,22 @@ import (
 type request struct {
 	name string
 	send func(*workload) error
-	// growsWith gives the reason for each size with which the cost may grow.
-	growsWith map[string]string
+	// growsWith has the sizes with which the cost may grow beyond Limit.
+	growsWith exceptions
 }
+
+// exceptions has the name of a Size as its key.
+type exceptions map[string]exception
+
+type exception struct {
+	reason string
+	limit  int // replaces Limit; 0 means that the request is not measured
+}
+
+var (
+	listed   = exception{reason: "the response lists them"}
+	bisected = exception{reason: "above 4 MiB, a search opens and bisects the index files of a sealed segment", limit: 4}
+)
 
 const smallValueBytes = 100
 
@@ -32,14 +45,15 @@ var requests = []request{
 	{name: "InitProducerId", send: func(w *workload) error {
 		_, err := w.initProducer(nil)
 		return err
-	}, growsWith: map[string]string{acls: "it names no topic, so the authorizer searches one that the user may write"}},
+	}, growsWith: exceptions{acls: {reason: "it names no topic, so the authorizer searches one that the user may write"}}},
 
 	// These come before Fetch, which loads the indexes of a sealed segment.
 	{name: "ListOffsets, earliest", send: listOffsets(earliest, readUncommitted)},
 	{name: "ListOffsets, latest", send: listOffsets(latest, readUncommitted)},
 	{name: "ListOffsets, latest with read_committed", send: listOffsets(latest, readCommitted)},
 	{name: "ListOffsets, largest timestamp", send: listOffsets(maxTimestamp, readUncommitted)},
-	{name: "ListOffsets by timestamp", send: (*workload).searchByTime},
+	{name: "ListOffsets by timestamp", send: (*workload).searchByTime,
+		growsWith: exceptions{sealedBatches: bisected, sealedAborts: bisected}},
 	{name: "OffsetForLeaderEpoch", send: toLeader(&kmsg.OffsetForLeaderEpochRequest{Version: 4, ReplicaID: -1,
 		Topics: []kmsg.OffsetForLeaderEpochRequestTopic{{Topic: topic,
 			Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{{}}}}})},
@@ -75,10 +89,10 @@ var requests = []request{
 		defer nc.Close()
 		return (&connection{Conn: nc}).send(apiVersions)
 	}},
-	{name: "Metadata of a topic", growsWith: map[string]string{partitions: "the response lists them"},
+	{name: "Metadata of a topic", growsWith: exceptions{partitions: listed},
 		send: toLeader(&kmsg.MetadataRequest{Version: 12, Topics: []kmsg.MetadataRequestTopic{{Topic: new(topic)}}})},
 	{name: "Metadata of all topics", send: toLeader(&kmsg.MetadataRequest{Version: 12}),
-		growsWith: map[string]string{partitions: "the response lists them", topics: "the response lists them"}},
+		growsWith: exceptions{partitions: listed, topics: listed}},
 	{name: "DescribeCluster", send: toLeader(&kmsg.DescribeClusterRequest{Version: 1, EndpointType: 1})},
 	{name: "DescribeConfigs of a topic", send: toLeader(&kmsg.DescribeConfigsRequest{Version: 4,
 		Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic}}})},
@@ -103,15 +117,15 @@ var requests = []request{
 	}},
 	{name: "OffsetFetch of a group", send: toCoordinator(&kmsg.OffsetFetchRequest{Version: 9, RequireStable: true,
 		Groups: []kmsg.OffsetFetchRequestGroup{{Group: consumerGroup, MemberEpoch: -1}}})},
-	{name: "DescribeGroups", growsWith: map[string]string{members: "the response lists them"},
+	{name: "DescribeGroups", growsWith: exceptions{members: listed},
 		send: func(w *workload) error {
 			_, err := w.describeClassicGroup()
 			return err
 		}},
 	{name: "ConsumerGroupDescribe", send: toCoordinator(describeConsumerGroup()),
-		growsWith: map[string]string{members: "the response lists them", partitions: "the response lists the assignments"}},
+		growsWith: exceptions{members: listed, partitions: listed}},
 	{name: "ListGroups", send: toCoordinator(&kmsg.ListGroupsRequest{Version: 5}),
-		growsWith: map[string]string{groups: "the response lists them"}},
+		growsWith: exceptions{groups: listed}},
 }
 
 var apiVersions = &kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: "growth", ClientSoftwareVersion: "1"}

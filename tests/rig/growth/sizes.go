@@ -20,17 +20,19 @@ type Size struct {
 
 // The names of the sizes with which some request may grow.
 const (
-	partitions = "partitions"
-	topics     = "topics"
-	groups     = "groups"
-	members    = "members"
-	acls       = "ACLs"
+	sealedBatches = "batches in a sealed segment"
+	sealedAborts  = "aborted transactions in a sealed segment"
+	partitions    = "partitions"
+	topics        = "topics"
+	groups        = "groups"
+	members       = "members"
+	acls          = "ACLs"
 )
 
 // Sizes are the columns.
 var Sizes = []Size{
 	{"batches in the active segment", 50, (*workload).fill},
-	{"batches in a sealed segment", 50, sealed((*workload).fill)},
+	{sealedBatches, 50, sealed((*workload).fill)},
 	{"segments", 20, sealed(times((*workload).seal))},
 	{partitions, 20, (*workload).addPartitions},
 	{topics, 20, (*workload).addTopics},
@@ -47,7 +49,7 @@ var Sizes = []Size{
 		return err
 	})},
 	{"aborted transactions in the active segment", 20, times((*workload).abort)},
-	{"aborted transactions in a sealed segment", 20, sealed(times((*workload).abort))},
+	{sealedAborts, 20, sealed(times((*workload).abort))},
 	{acls, 100, (*workload).addACLs},
 }
 
@@ -69,17 +71,15 @@ func sealed(add func(*workload, int) error) func(*workload, int) error {
 
 // addPartitions widens the topic that the requests name. Each partition gets a record, so that its log is open.
 func (w *workload) addPartitions(n int) error {
-	first := w.partitions
-	w.partitions += int32(n)
 	assignment := slices.Repeat([]kmsg.CreatePartitionsRequestTopicAssignment{{Replicas: replicas}}, n)
 	err := w.leader.send(&kmsg.CreatePartitionsRequest{Version: 3, TimeoutMillis: 60_000,
-		Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: topic, Count: w.partitions, Assignment: assignment}}})
+		Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: topic, Count: int32(1 + n), Assignment: assignment}}})
 	if err != nil {
 		return err
 	}
 	t, records := kmsg.ProduceRequestTopic{Topic: topic}, w.newBatch(batch.Options{}, smallValueBytes)
-	for p := first; p < w.partitions; p++ {
-		t.Partitions = append(t.Partitions, kmsg.ProduceRequestTopicPartition{Partition: p, Records: records})
+	for p := range int32(n) {
+		t.Partitions = append(t.Partitions, kmsg.ProduceRequestTopicPartition{Partition: 1 + p, Records: records})
 	}
 	return retry(w.ctx, func() error { return w.leader.send(newProduce(t)) })
 }
@@ -112,7 +112,7 @@ func (w *workload) addMembers(n int) error {
 	return cmp.Or(
 		repeat(n, func() error { return w.groups.send(joinConsumerGroup(w.newName())) }),
 		repeat(n/10, func() error { return w.groups.send(joinShareGroup(w.newName())) }),
-		w.addClassicMembers(n),
+		w.formClassicGroup(n),
 	)
 }
 

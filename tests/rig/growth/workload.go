@@ -35,7 +35,6 @@ type workload struct {
 
 	leader, groups, transactions *connection // to broker 1, and to the coordinators
 	topicID                      [16]byte
-	partitions                   int32
 	named                        int // a number that makes names unique
 
 	timestamp int64    // of the last record, in ms
@@ -78,7 +77,7 @@ func (w *workload) close() {
 // prepare creates a little of everything that the requests need.
 func (w *workload) prepare() (err error) {
 	// The records are later than all markers of transactions, which a search by time would otherwise find first.
-	w.timestamp, w.partitions = time.Now().Add(time.Hour).UnixMilli(), 1
+	w.timestamp = time.Now().Add(time.Hour).UnixMilli()
 	if w.leader, err = w.dial(w.cluster.Address); err != nil {
 		return err
 	}
