@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"runtime"
 	"runtime/debug"
@@ -106,11 +107,28 @@ func TestSmallBatchThatSeemsLargeIsAccepted(t *testing.T) {
 	validateWith(t, NewSlots(1, streamBytes), withCodec(Zstd, 1, frame.Bytes()))
 }
 
-// The sizes lie on both sides of keptScratch, and of the largest whole block of snappy on a node of 256 MiB.
+// withWindow compresses a batch of zstd again as a stream, as Java does.
+func withWindow(t testing.TB, v View, window int) View {
+	var frame bytes.Buffer
+	w, _ := zstd.NewWriter(&frame, zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(window))
+	plain, err := Decompress(nil, Zstd, v.Payload(), math.MaxInt32)
+	if err == nil {
+		_, err = w.Write(plain)
+	}
+	if err = errors.Join(err, w.Close()); err != nil {
+		t.Fatal(err)
+	}
+	return withCodec(Zstd, v.Count(), frame.Bytes())
+}
+
+// The sizes lie on both sides of keptScratch, and of the largest whole block of snappy on a node of 512 MiB.
 func BenchmarkValidateLarge(b *testing.B) {
-	slots := NewSlots(1, 64<<20)
-	for _, kib := range []int{2000, 4000, 4200, 16000, 17000} {
-		for name, v := range eventBatches(b, kib<<10) {
+	slots := NewSlots(1, 128<<20)
+	for _, kib := range []int{4000, 4200, 32000, 33000} {
+		all := eventBatches(b, kib<<10)
+		all["zstd-window"] = withWindow(b, all["zstd"], 4*smallZstdWindow)
+		all["zstd"] = withWindow(b, all["zstd"], smallZstdWindow)
+		for name, v := range all {
 			b.Run(fmt.Sprintf("%s/%dKiB", name, kib), func(b *testing.B) {
 				b.SetBytes(int64(kib) << 10)
 				for b.Loop() {
