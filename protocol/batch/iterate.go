@@ -20,8 +20,8 @@ const (
 	maxScratch = keptScratch + zstdSlack
 )
 
-// reserveScratch prepares b for a total of n bytes, which is at most keptScratch. A large buffer gets its final capacity
-// at once, because append would exceed maxScratch, and the buffer would then leave the pool after each batch.
+// reserveScratch prepares b for a total of n bytes, which is at most keptScratch. A large buffer gets its final
+// capacity at once, because append would exceed maxScratch, and the buffer would leave the pool after each batch.
 func reserveScratch(b []byte, n int) []byte {
 	if n <= keptScratch/4 || n+zstdSlack <= cap(b) {
 		return b

@@ -60,5 +60,6 @@ func (b *bench) grow(sw node.Software, size growth.Size) (figures, error) {
 	for _, s := range nodes {
 		pids = append(pids, fmt.Sprint(s.PID()))
 	}
-	return b.exec("growth", "-grow", size.Name, "-b", nodes[0].Addr()+","+nodes[2].Addr(), "-pid", strings.Join(pids, ","))
+	leaders := nodes[0].Addr() + "," + nodes[2].Addr()
+	return b.exec("growth", "-grow", size.Name, "-b", leaders, "-pid", strings.Join(pids, ","))
 }

@@ -20,12 +20,10 @@ func ofLimits() stage {
 	for _, codec := range []string{"gzip", "snappy", "lz4", "zstd"} {
 		all = append(all, large(codec, "batches that decompress to 5 MB, "+codec, codec, 1000, 5e6))
 	}
-	return stage{measurements: append(all,
-		large("request", "requests of 12 MB without compression", "none", 1000, 12e6),
-		measurement{name: "limits-sessions", subject: limits, run: onNode(fullSessionCache), kafka: afterWarmUp, rows: []row{
-			shows("fetch_us", "2,000 idle consumers, 1,000 fetch sessions: CPU of a fetch", "µs", cheaper),
-		}},
-	)}
+	request := large("request", "requests of 12 MB without compression", "none", 1000, 12e6)
+	sessions := measurement{name: "limits-sessions", subject: limits, run: onNode(fullSessionCache), kafka: afterWarmUp,
+		rows: []row{shows("fetch_us", "2,000 idle consumers, 1,000 fetch sessions: CPU of a fetch", "µs", cheaper)}}
+	return stage{measurements: append(all, request, sessions)}
 }
 
 func largeBatches(codec string, recordBytes, batchBytes int) func(*bench, *node.Server) (figures, error) {

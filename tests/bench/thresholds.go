@@ -76,7 +76,8 @@ func produceToTopics(b *bench, s *node.Server, n int) (figures, error) {
 	if _, err := b.kb(s, "topics", "-t", prefix, "-n", fmt.Sprint(n), "-partitions", "1"); err != nil {
 		return nil, err
 	}
-	return b.kb(s, "flood", "-t", prefix, "-size", "100", "-batch", "1000", "-per-request", "16", "-warm", "0s", "-d", "1s")
+	return b.kb(s, "flood", "-t", prefix, "-size", "100", "-batch", "1000", "-per-request", "16",
+		"-warm", "0s", "-d", "1s")
 }
 
 func deliverRecordsOf(b *bench, s *node.Server, size int) (figures, error) {
@@ -88,7 +89,9 @@ func fetchPiecesOf(b *bench, s *node.Server, size int) (figures, error) {
 	if err != nil {
 		return nil, err
 	}
-	if _, err := b.kb(s, "flood", "-t", topic, "-size", "100", "-batch", "1000", "-per-request", "6", "-warm", "0s", "-bytes", "30000000"); err != nil {
+	_, err = b.kb(s, "flood", "-t", topic, "-size", "100", "-batch", "1000", "-per-request", "6",
+		"-warm", "0s", "-bytes", "30000000")
+	if err != nil {
 		return nil, err
 	}
 	return b.kb(s, "fetch", "-t", topic, "-n", "10", "-partition-bytes", fmt.Sprint(size))

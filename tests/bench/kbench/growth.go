@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"math"
 	"net"
 	"slices"
 	"strings"
@@ -35,12 +34,12 @@ func measureGrowth(ctx context.Context, o options) error {
 	return err
 }
 
-// compareCPU returns the servers' CPU seconds for one call of each function, in the cheapest of some turns. The other
-// turns include background work.
+// compareCPU returns the servers' CPU seconds for one call of each function, as the median of some turns. A turn
+// costs more with background work, and less if the servers' threads need not be woken.
 func (o options) compareCPU(small, large func() error) (ofSmall, ofLarge float64, _ error) {
-	const turns, perTurn = 10, 12
-	least := [2]float64{math.Inf(1), math.Inf(1)}
-	for range turns {
+	const turns, perTurn = 15, 8
+	var seconds [2][turns]float64
+	for turn := range turns {
 		for i, send := range []func() error{small, large} {
 			before := cpu(o.pid)
 			for range perTurn {
@@ -48,8 +47,10 @@ func (o options) compareCPU(small, large func() error) (ofSmall, ofLarge float64
 					return 0, 0, err
 				}
 			}
-			least[i] = min(least[i], (cpu(o.pid)-before)/perTurn)
+			seconds[i][turn] = (cpu(o.pid) - before) / perTurn
 		}
 	}
-	return least[0], least[1], nil
+	slices.Sort(seconds[0][:])
+	slices.Sort(seconds[1][:])
+	return seconds[0][turns/2], seconds[1][turns/2], nil
 }

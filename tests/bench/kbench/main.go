@@ -16,7 +16,7 @@
 //	files-floor  a process only sends the log files of a topic in -dir; baseline of consume
 //	fan-out   -n consumers wait at the end of a partition that gets -rate records/s [CPU time of a delivery]
 //	fan-out-floor  the same with a process that only reads requests and writes responses
-//	sessions  -n consumers ask for fetch sessions as Java does, and poll a topic without new records [CPU time of a fetch]
+//	sessions  -n consumers ask for fetch sessions as Java does, and poll an idle topic [CPU time of a fetch]
 //	growth    fills two new clusters with the size -grow of package growth [CPU time of each request, large ÷ small]
 //	touch     writes a record to each partition of the topics that the mode topics has created
 //	steady    -n producers write -rate records/s to some of these partitions [CPU time; longest pause]

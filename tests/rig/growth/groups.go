@@ -39,7 +39,8 @@ func (w *workload) consumerHeartbeat() error {
 	if resp.Assignment != nil {
 		req.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 		for _, t := range resp.Assignment.Topics {
-			req.Topics = append(req.Topics, kmsg.ConsumerGroupHeartbeatRequestTopic{TopicID: t.TopicID, Partitions: t.Partitions})
+			owned := kmsg.ConsumerGroupHeartbeatRequestTopic{TopicID: t.TopicID, Partitions: t.Partitions}
+			req.Topics = append(req.Topics, owned)
 		}
 	}
 	return nil
@@ -153,7 +154,8 @@ func (w *workload) joinShareGroup() error {
 	w.worker.heartbeat = *joinShareGroup(member)
 	w.worker.fetch = kmsg.ShareFetchRequest{Version: 1, GroupID: new(shareGroup), MemberID: new(member),
 		MinBytes: 1, MaxBytes: 1 << 20, MaxRecords: 500, BatchSize: 500,
-		Topics: []kmsg.ShareFetchRequestTopic{{TopicID: w.topicID, Partitions: []kmsg.ShareFetchRequestTopicPartition{{}}}}}
+		Topics: []kmsg.ShareFetchRequestTopic{{TopicID: w.topicID,
+			Partitions: []kmsg.ShareFetchRequestTopicPartition{{}}}}}
 	return retry(w.ctx, func() error {
 		resp, err := w.shareHeartbeat()
 		if err == nil && (resp.Assignment == nil || len(resp.Assignment.TopicPartitions) == 0) {

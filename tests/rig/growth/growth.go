@@ -22,11 +22,16 @@ const (
 	Limit  = 2
 )
 
+// sessionSlots is the large number of fetch sessions, which fills the cache. A scan of the default number takes less
+// time than a request's system calls.
+const sessionSlots = 10_000
+
 // Properties returns the settings of the two brokers, whose ids must be 1 and 2.
 func Properties() map[string]string {
 	return map[string]string{
-		"authorizer.class.name":          "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-		"allow.everyone.if.no.acl.found": "true",
+		"authorizer.class.name":                     "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+		"allow.everyone.if.no.acl.found":            "true",
+		"max.incremental.fetch.session.cache.slots": fmt.Sprint(sessionSlots),
 		// All groups share one shard, and all transactions another.
 		"offsets.topic.num.partitions":         "1",
 		"transaction.state.log.num.partitions": "1",
@@ -52,7 +57,7 @@ type Cell[Cost any] struct {
 // Meter calls each function several times, and returns the cost of one call. Each function sends a request.
 type Meter[Cost any] func(small, large func() error) (ofSmall, ofLarge Cost, err error)
 
-// Measure fills two clusters, and returns the cells of a column. It leaves out the requests that may grow without limit.
+// Measure fills two clusters, and returns the cells of a column. It leaves out requests that may grow without limit.
 // With two clusters, a Meter can alternate between the sizes while the speed of the machine drifts.
 func Measure[Cost any](ctx context.Context, small, large Cluster, size Size, meter Meter[Cost]) ([]Cell[Cost], error) {
 	few, many := &workload{ctx: ctx, cluster: small}, &workload{ctx: ctx, cluster: large}

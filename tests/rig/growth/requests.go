@@ -45,7 +45,7 @@ var requests = []request{
 	{name: "InitProducerId", send: func(w *workload) error {
 		_, err := w.initProducer(nil)
 		return err
-	}, growsWith: exceptions{acls: {reason: "it names no topic, so the authorizer searches one that the user may write"}}},
+	}, growsWith: exceptions{acls: {reason: "the authorizer searches any topic that the user may write"}}},
 
 	// These come before Fetch, which loads the indexes of a sealed segment.
 	{name: "ListOffsets, earliest", send: listOffsets(earliest, readUncommitted)},
@@ -95,14 +95,16 @@ var requests = []request{
 		growsWith: exceptions{partitions: listed, topics: listed}},
 	{name: "DescribeCluster", send: toLeader(&kmsg.DescribeClusterRequest{Version: 1, EndpointType: 1})},
 	{name: "DescribeConfigs of a topic", send: toLeader(&kmsg.DescribeConfigsRequest{Version: 4,
-		Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic}}})},
+		Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeTopic,
+			ResourceName: topic}}})},
 	{name: "DescribeLogDirs of a partition", send: toLeader(&kmsg.DescribeLogDirsRequest{Version: 4,
 		Topics: []kmsg.DescribeLogDirsRequestTopic{{Topic: topic, Partitions: []int32{0}}}})},
 
 	{name: "FindCoordinator", send: toLeader(findCoordinator(0))},
 	{name: "Heartbeat", send: func(w *workload) error {
 		g := &w.classic
-		return w.groups.send(&kmsg.HeartbeatRequest{Version: 4, Group: g.name, Generation: g.generation, MemberID: g.leader})
+		return w.groups.send(&kmsg.HeartbeatRequest{Version: 4, Group: g.name,
+			Generation: g.generation, MemberID: g.leader})
 	}},
 	{name: "ConsumerGroupHeartbeat", send: (*workload).consumerHeartbeat},
 	{name: "ShareGroupHeartbeat", send: func(w *workload) error {
@@ -152,7 +154,7 @@ func (w *workload) searchByTime() error {
 	want := w.middle()
 	resp, err := ask[*kmsg.ListOffsetsResponse](w.leader, newListOffsets(want.timestamp, readUncommitted))
 	if err == nil && resp.Topics[0].Partitions[0].Offset != want.offset {
-		return fmt.Errorf("the search has found offset %d instead of %d", resp.Topics[0].Partitions[0].Offset, want.offset)
+		return fmt.Errorf("found offset %d instead of %d", resp.Topics[0].Partitions[0].Offset, want.offset)
 	}
 	return err
 }

@@ -37,7 +37,7 @@ var Sizes = []Size{
 	{partitions, 20, (*workload).addPartitions},
 	{topics, 20, (*workload).addTopics},
 	{"connections", 20, times((*workload).addConnection)},
-	{"fetch sessions", 10, times(func(w *workload) error { // fills the cache
+	{"fetch sessions", sessionSlots / Factor, times(func(w *workload) error {
 		_, err := w.askForSession()
 		return err
 	})},
@@ -57,7 +57,7 @@ func times(addOne func(*workload) error) func(*workload, int) error {
 	return func(w *workload, n int) error { return repeat(n, func() error { return addOne(w) }) }
 }
 
-// unloadTime is the time in which a broker flushes a sealed segment and drops its indexes: three ticks of its log directory.
+// unloadTime is three ticks of a log directory, in which a broker flushes a sealed segment and drops its indexes.
 const unloadTime = 3100 * time.Millisecond
 
 // sealed puts the additions into segments of their own, which are only on the disk afterwards.
@@ -134,7 +134,7 @@ func (w *workload) abort() error {
 // addACLs adds entries of other users: for the resources that the requests name, for other names, and for prefixes.
 func (w *workload) addACLs(n int) error {
 	const literal, prefixed = kmsg.ACLResourcePatternTypeLiteral, kmsg.ACLResourcePatternTypePrefixed
-	var all []kmsg.CreateACLsRequestCreation
+	var all []acl
 	for len(all) < n {
 		user := w.newName()
 		all = append(all,

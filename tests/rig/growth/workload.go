@@ -101,15 +101,17 @@ func (w *workload) awaitBrokers() error {
 }
 
 func (w *workload) allowClients() error {
-	return w.leader.send(&kmsg.CreateACLsRequest{Version: 3, Creations: []kmsg.CreateACLsRequestCreation{
+	return w.leader.send(&kmsg.CreateACLsRequest{Version: 3, Creations: []acl{
 		allow("ANONYMOUS", kmsg.ACLResourceTypeTopic, "*", kmsg.ACLResourcePatternTypeLiteral),
 		allow("ANONYMOUS", kmsg.ACLResourceTypeGroup, "*", kmsg.ACLResourcePatternTypeLiteral),
 	}})
 }
 
-func allow(user string, t kmsg.ACLResourceType, name string, p kmsg.ACLResourcePatternType) kmsg.CreateACLsRequestCreation {
-	return kmsg.CreateACLsRequestCreation{ResourceType: t, ResourceName: name, ResourcePatternType: p,
-		Principal: "User:" + user, Host: "*", Operation: kmsg.ACLOperationAll, PermissionType: kmsg.ACLPermissionTypeAllow}
+type acl = kmsg.CreateACLsRequestCreation
+
+func allow(user string, t kmsg.ACLResourceType, name string, p kmsg.ACLResourcePatternType) acl {
+	return acl{ResourceType: t, ResourceName: name, ResourcePatternType: p, Principal: "User:" + user, Host: "*",
+		Operation: kmsg.ACLOperationAll, PermissionType: kmsg.ACLPermissionTypeAllow}
 }
 
 func (w *workload) createTopic() error {
@@ -123,7 +125,8 @@ func (w *workload) createTopic() error {
 func (w *workload) createTopics(names ...string) (*kmsg.CreateTopicsResponse, error) {
 	req := &kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: 60_000}
 	for _, name := range names {
-		req.Topics = append(req.Topics, kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: -1, ReplicationFactor: -1,
+		req.Topics = append(req.Topics, kmsg.CreateTopicsRequestTopic{Topic: name,
+			NumPartitions: -1, ReplicationFactor: -1,
 			ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: replicas}},
 			Configs: []kmsg.CreateTopicsRequestTopicConfig{
 				{Name: "message.timestamp.after.max.ms", Value: new(fmt.Sprint(int64(math.MaxInt64)))},
