@@ -72,12 +72,9 @@ var requests = []request{
 		w.session.Topics[0].Partitions[0].FetchOffset = w.end - 1
 		return w.fetchRecords(&w.session)
 	}},
-	{name: "Fetch that asks for a session, and Fetch that closes it", send: func(w *workload) (err error) {
-		closing := newFetch(w.end, readUncommitted)
-		if closing.SessionID, err = w.askForSession(); err != nil {
-			return err
-		}
-		return w.leader.send(closing)
+	{name: "Fetch that asks for a new session", send: func(w *workload) (err error) {
+		w.replacedSession, err = w.askForSession(w.replacedSession)
+		return err
 	}},
 	{name: "Produce and ShareFetch", send: (*workload).shareFetch},
 

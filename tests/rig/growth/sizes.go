@@ -38,7 +38,7 @@ var Sizes = []Size{
 	{topics, 20, (*workload).addTopics},
 	{"connections", 20, times((*workload).addConnection)},
 	{"fetch sessions", sessionSlots / Factor, times(func(w *workload) error {
-		_, err := w.askForSession()
+		_, err := w.askForSession(0)
 		return err
 	})},
 	{groups, 50, times(func(w *workload) error { return w.commit(w.newName(), "", -1) })},

@@ -43,6 +43,7 @@ type workload struct {
 
 	idempotent, transactional batch.Producer
 	session                   kmsg.FetchRequest
+	replacedSession           int32
 	consumer                  kmsg.ConsumerGroupHeartbeatRequest
 	classic                   classicGroup
 	worker                    worker
@@ -259,10 +260,10 @@ func (w *workload) fetchRecords(req *kmsg.FetchRequest) error {
 	return err
 }
 
-// askForSession returns 0 if the cache is full.
-func (w *workload) askForSession() (id int32, err error) {
+// askForSession first closes the session `former`, unless that is 0. It returns 0 if the cache is full.
+func (w *workload) askForSession(former int32) (id int32, err error) {
 	req := newFetch(w.end, readUncommitted)
-	req.SessionEpoch = 0
+	req.SessionID, req.SessionEpoch = former, 0
 	resp, err := ask[*kmsg.FetchResponse](w.leader, req)
 	if err != nil {
 		return 0, err
@@ -273,7 +274,7 @@ func (w *workload) askForSession() (id int32, err error) {
 func (w *workload) openSession() (err error) {
 	w.session = *newFetch(0, readUncommitted)
 	w.session.SessionEpoch = 0
-	if w.session.SessionID, err = w.askForSession(); err == nil && w.session.SessionID == 0 {
+	if w.session.SessionID, err = w.askForSession(0); err == nil && w.session.SessionID == 0 {
 		return errors.New("the first consumer gets no fetch session")
 	}
 	return err
