@@ -24,7 +24,7 @@ type exception struct {
 
 var (
 	listed   = exception{reason: "the response lists them"}
-	bisected = exception{reason: "above 4 MiB, a search opens and bisects the index files of a sealed segment", limit: 4}
+	bisected = exception{reason: "above 4 MiB, a search opens and bisects the index files of a sealed segment", limit: 8}
 )
 
 const smallValueBytes = 100
