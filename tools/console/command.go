@@ -114,7 +114,7 @@ func (f *flags) run(cmd *cobra.Command) error {
 func newLog(w io.Writer) *zap.Logger {
 	encoder := zapcore.NewConsoleEncoder(zapcore.EncoderConfig{TimeKey: "ts", EncodeTime: zapcore.RFC3339TimeEncoder,
 		LevelKey: "level", EncodeLevel: zapcore.CapitalLevelEncoder, MessageKey: "msg", ConsoleSeparator: " "})
-	return zap.New(zapcore.NewCore(encoder, zapcore.Lock(zapcore.AddSync(w)), zapcore.InfoLevel))
+	return zap.New(zapcore.NewCore(encoder, zapcore.Lock(zapcore.AddSync(human.LogWriter(w))), zapcore.InfoLevel))
 }
 
 // server checks the flags of the port.

@@ -68,5 +68,5 @@ func (o logOptions) core(w io.Writer) (zapcore.Core, zapcore.Level, error) {
 	default:
 		return nil, 0, human.Usage("--log-format %q: write text or json", o.format)
 	}
-	return zapcore.NewCore(enc, zapcore.Lock(zapcore.AddSync(w)), zapcore.DebugLevel), level, nil
+	return zapcore.NewCore(enc, zapcore.Lock(zapcore.AddSync(human.LogWriter(w))), zapcore.DebugLevel), level, nil
 }

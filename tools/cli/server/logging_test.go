@@ -29,3 +29,20 @@ func TestLogMessagesAreOneLine(t *testing.T) {
 		}
 	}
 }
+
+func TestLogEscapesBidirectionalControls(t *testing.T) {
+	t.Parallel()
+	for _, format := range []string{"text", "json"} {
+		var out strings.Builder
+		log, err := logOptions{format, "info"}.logger(&out)
+		if err != nil {
+			t.Fatal(err)
+		}
+		log.With(zap.String("group", "a\u2066b\u009b")).Info("member \u202eé left")
+		for _, want := range []string{`a\u2066b\u009b`, `member \u202eé left`} {
+			if !strings.Contains(out.String(), want) {
+				t.Errorf("%s: %q lacks %s", format, out.String(), want)
+			}
+		}
+	}
+}
