@@ -321,8 +321,9 @@ func TestShareGroupsAreNoOtherGroups(t *testing.T) {
 		if got := ask(h.svc.OffsetCommit, commitOf("g", "t", 9, 5)).Topics[0].Partitions[0].ErrorCode; got != kerr.GroupIDNotFound.Code {
 			t.Fatalf("a commit: %d", got)
 		}
-		if got := ask(h.svc.OffsetFetch, fetchOf("g", 8, "t", 0)).Groups[0].ErrorCode; got != kerr.GroupIDNotFound.Code {
-			t.Fatalf("a fetch: %d", got)
+		if got := ask(h.svc.OffsetFetch, fetchOf("g", 8, "t", 0)).Groups[0]; got.ErrorCode != 0 ||
+			got.Topics[0].Partitions[0].Offset != -1 {
+			t.Fatalf("a fetch: %+v", got)
 		}
 		list := kmsg.NewPtrListGroupsRequest()
 		list.Version, list.TypesFilter, list.StatesFilter = 5, []string{"Share"}, []string{"stable"}

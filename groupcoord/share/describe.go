@@ -51,8 +51,9 @@ func (g *Group) Listed() kmsg.ListGroupsResponseGroup {
 // CheckCommit refuses all commits: share groups have no committed offsets.
 func (g *Group) CheckCommit(offsets.Committer) *kerr.Error { return kerr.GroupIDNotFound }
 
-// CheckFetch returns an error, because share groups have no committed offsets.
-func (g *Group) CheckFetch(string, int32) *kerr.Error { return kerr.GroupIDNotFound }
+// CheckFetch returns nil, so that a share group appears to have no committed offsets, as in Kafka. Tools that show
+// the lag fetch the offsets of every listed group, and fail on an error.
+func (g *Group) CheckFetch(string, int32) *kerr.Error { return nil }
 
 // CheckOffsetDelete returns an error, because share groups have no committed offsets.
 func (g *Group) CheckOffsetDelete() *kerr.Error { return kerr.GroupIDNotFound }

@@ -73,7 +73,6 @@ var allowedStreams = []Allowed{
 	{aboutStreamsGroups, `^StreamsGroup.*: (all fields of a member|changelog that exists|repartition topic that exists|copartitioned with a repartition topic|is kept until the group is deleted)$`, `\.Topology\..*\.NumPartitions$`, "StreamsGroupDescribe has the partition counts of internal topics as soon as the group is ready. Kafka shows 0 until the group changes again"},
 	{aboutStreamsGroups, `^StreamsGroupHeartbeat .*: source twice$`, `^2 .*\.SourceTopics$`, "StreamsGroupDescribe names a source topic once, even if the subtopology names it twice"},
 	{aboutStreamsGroups, `^ListGroups .*: state NotReady$`, `^1 Groups`, "ListGroups finds streams groups by the state NotReady, which it shows for them. Kafka accepts only not_ready as the filter"},
-	{aboutShareGroups, `^StreamsGroupHeartbeat .*: joins a share group$`, `^4 Groups`, "An OffsetFetch for a share group is answered GROUP_ID_NOT_FOUND. Kafka answers that there are no offsets"},
 }
 
 // allowedLogins lists the accepted differences in the responses to login requests. The comparison that
