@@ -247,7 +247,8 @@ var planted = []struct {
 		})
 	}, txnIndex, -2, "there is no such marker", false},
 	{"its first offset", func(d disk) { d.flip(txnIndex, 17) }, txnIndex, 0, "", false},
-	{"its last stable offset", func(d disk) { d.flip(txnIndex, 33) }, txnIndex, 0, "the batches say", false},
+	{"its last stable offset", func(d disk) { d.edit(txnIndex, setLastStable(0)) }, txnIndex, 0, "the batches say",
+		false},
 	{"incomplete entry of it", func(d disk) { d.edit(txnIndex, func(b []byte) []byte { return b[:len(b)-3] }) }, txnIndex, -2, "incomplete entry", false},
 	{"a snapshot's checksum", func(d disk) { d.flip(snapshotOf(d, "/d/log-txn-0"), 30) }, "/d/log-txn-0", -2, "checksum", true},
 	{"a producer of another state", func(d disk) { forge(d, snapshotOf(d, "/d/log-txn-0"), 10+13) }, "/d/log-txn-0", 10, "the batches say", false},
@@ -355,5 +356,25 @@ func TestDeletedRecordsAreNoDamage(t *testing.T) {
 	d.must(s.Close(2, func(ids.TopicPartition) (ids.Offset, bool) { return l.EndOffset(), true }))
 	if found := d.found("/d"); len(found) > 0 {
 		t.Errorf("found %v", found)
+	}
+}
+
+// setLastStable returns an edit of the first entry of a transaction index.
+func setLastStable(offset uint64) func([]byte) []byte {
+	return func(b []byte) []byte {
+		binary.BigEndian.PutUint64(b[26:], offset)
+		return b
+	}
+}
+
+func TestFilesOfKafkasFollowersAreNoFinding(t *testing.T) {
+	d := kafkas(t)
+	d.edit(txnIndex, func(b []byte) []byte { return setLastStable(binary.BigEndian.Uint64(b[18:]) + 5)(b) })
+	d.write("/d/cleaner-offset-checkpoint", nil)
+	d.write("/d/log-start-offset-checkpoint", nil)
+	d.must(d.MkdirAll("/d/idle-0"))
+	d.write("/d/idle-0/leader-epoch-checkpoint", nil)
+	if found := d.found("/d"); len(found) > 0 {
+		t.Error(found)
 	}
 }

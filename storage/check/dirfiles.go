@@ -105,8 +105,8 @@ func (c *checker) meta(dir string) {
 func reserved(id ids.UUID) bool { return id == ids.UUID{15: id[15]} && id[15] < firstUnreservedID }
 
 func (c *checker) offsets(name string) logdir.Offsets {
-	b, ok := c.read(name)
-	if !ok {
+	b, _ := c.read(name)
+	if len(b) == 0 { // Kafka creates its checkpoints empty, and writes some of them late or never
 		return logdir.Offsets{}
 	}
 	o, err := logdir.ParseOffsets(b)

@@ -170,6 +170,10 @@ func (p *partition) readEpochs() {
 	if !ok {
 		return
 	}
+	if len(b) == 0 { // Kafka leaves an empty file on a follower that has no records, and a start rebuilds it
+		p.epochs = nil
+		return
+	}
 	h, err := epochs.Parse(b)
 	if err != nil {
 		p.repairable(name, lineOf(b, err), "%v", err)

@@ -170,7 +170,7 @@ func (r *replay) aborted(h *segment.Header, pos int64, done producers.CompletedT
 	switch {
 	case strict && !ended:
 		r.find(r.txnName, at, "producer %d has no transaction open that offset %d could abort", h.ProducerID, h.Base)
-	case strict && got != want:
+	case strict && !got.Matches(want):
 		r.find(r.txnName, at, "%s, the batches say %s", describe(got), describe(want))
 	case ended && got.First > want.First:
 		r.find(r.txnName, at, "the transaction begins at offset %d, but there is an older batch of it at %d", got.First, want.First)
@@ -234,6 +234,9 @@ func (r *replay) differs(got producers.Info, all map[int64]producers.Info) strin
 		return "" // compaction has removed the batch that the snapshot names
 	case r.holes:
 		got.TxnFirst, got.Timestamp, got.CoordinatorEpoch, got.Epoch = want.TxnFirst, want.Timestamp, want.CoordinatorEpoch, want.Epoch
+	}
+	if got.CoordinatorEpoch == -1 { // the producer has expired since its last marker, and has returned
+		want.CoordinatorEpoch = -1
 	}
 	if got != want {
 		return fmt.Sprintf("%+v, the batches say %+v", got, want)

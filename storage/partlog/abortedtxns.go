@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math"
 	"slices"
 	"sort"
 
@@ -109,7 +108,10 @@ func (lp *logProducers) txnIndexOrdered(s *segment.Segment, later []*segment.Seg
 	if s.TxnIndex >= segment.TxnIndexOrdered {
 		return true, nil
 	}
-	earliest := ids.Offset(math.MaxInt64)
+	earliest := lp.log.end // the result is kept, so it must also hold for transactions that are aborted later
+	if open, ok := lp.state.Oldest(); ok {
+		earliest = open.First
+	}
 	for _, s := range later {
 		txns, err := s.Txns()
 		if err != nil && !errors.Is(err, segment.ErrTxnIndex) {
@@ -291,7 +293,12 @@ func (p *txnCheck) conclude(known bool) error {
 		return nil
 	}
 	l.markUsed()
-	l.warn("a transaction index did not match the log and was rebuilt", fmt.Errorf("%w: %d entries, the batches say %d", segment.ErrTxnIndex, len(was), len(p.found)))
+	// Kafka's higher last stable offsets are no damage. They are lowered nevertheless, because they ignore the next
+	// transaction of the same producer, so a search could stop before its abort.
+	if !slices.EqualFunc(was, p.found, segment.AbortedTxn.Matches) {
+		l.warn("a transaction index did not match the log and was rebuilt",
+			fmt.Errorf("%w: %d entries, the batches say %d", segment.ErrTxnIndex, len(was), len(p.found)))
+	}
 	return p.seg.SetTxns(append(p.found, newer...))
 }
 

@@ -30,6 +30,18 @@ type AbortedTxn struct {
 	First, Last, LastStable ids.Offset
 }
 
+// Matches reports whether a stored entry is valid for the transaction that the batches describe.
+//
+// Apache Kafka's followers append many batches at once, and compute LastStable only afterwards. If no transaction was
+// open at the marker, they store the first offset of another producer's next transaction. A truncation may have
+// removed that transaction since, so every higher value is valid.
+func (a AbortedTxn) Matches(inBatches AbortedTxn) bool {
+	if wasNoneOpen := inBatches.LastStable > inBatches.Last; wasNoneOpen {
+		a.LastStable = min(a.LastStable, inBatches.LastStable)
+	}
+	return a == inBatches
+}
+
 // AppendAbortedTxn encodes an entry and appends it to dst.
 func AppendAbortedTxn(dst []byte, a AbortedTxn) []byte {
 	dst = binary.BigEndian.AppendUint16(dst, 0)
