@@ -55,14 +55,18 @@ func (b *Broker) Ready(behind func() error) error {
 
 // InSync returns nil if each replica of this broker is in the ISR of the image, which may be newer than the broker's, and
 // the other brokers have connected to it. A follower needs only its own connections, so the ISRs do not show that.
-func (b *Broker) InSync(img *image.Image) error {
+// The error names a partition only if mayNameTopics is true.
+func (b *Broker) InSync(img *image.Image, mayNameTopics bool) error {
 	if dir := b.replicas.Disks().HungDir(); dir != "" { // the ISRs show this only later
 		return fmt.Errorf("the log directory %s does not answer", dir)
 	}
 	own := b.replicas.Impairments.Own()
 	// Slowness alone blocks no restart: a slow broker in all ISRs can take over from the next node.
 	if n, first := outOfSync(img, b.o.ID); n > 0 {
-		err := fmt.Errorf("%d replicas of this broker are not in sync, among them %v", n, first)
+		err := fmt.Errorf("%d replicas of this broker are not in sync", n)
+		if mayNameTopics {
+			err = fmt.Errorf("%w, among them %v", err, first)
+		}
 		if own.IsSlow() {
 			return fmt.Errorf("%w; %w", err, impairedError(own))
 		}

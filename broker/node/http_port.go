@@ -34,7 +34,7 @@ func (n *Node) newHTTPServer() (open func() error) {
 		if err != nil {
 			return listenError(n.httpAddr, prop.GregorHTTPListener.Name(), err)
 		}
-		server = monitor.New(monitor.Options{Ready: n.Ready, InSync: n.InSync, Sources: n.sources(),
+		server = monitor.New(monitor.Options{Ready: n.Ready, InSync: n.inSyncForAnybody, Sources: n.sources(),
 			MetadataEnd: func() int64 { return int64(n.controller.QuorumMetrics().LogEnd.Offset) },
 			TLS:         n.certificates.httpPort, Token: string(n.cfg.Values.Secret(prop.GregorHTTPMetricsToken)),
 			Profiles: n.cfg.Values.Bool(prop.GregorHTTPPprofEnable), Logger: n.log})

@@ -30,7 +30,14 @@ import (
 // The other nodes must connect because DNS caches may still return the old address of a restarted node. The node's own
 // connections work meanwhile, so it joins the ISRs although nobody can reach it. For the same reason, it regains its
 // preferred partitions only after they have connected.
-func (n *Node) InSync(ctx context.Context) error {
+func (n *Node) InSync(ctx context.Context) error { return n.inSync(ctx, true) }
+
+// inSyncForAnybody is InSync for /insyncz, which needs no credentials. A node that protects its data names no topic.
+func (n *Node) inSyncForAnybody(ctx context.Context) error {
+	return n.inSync(ctx, n.authorizer == nil && !n.cfg.AsksForCredentials())
+}
+
+func (n *Node) inSync(ctx context.Context, mayNameTopics bool) error {
 	if err := n.Ready(ctx); err != nil {
 		return withCause(err, n.links.Reports.Failure())
 	}
@@ -41,7 +48,7 @@ func (n *Node) InSync(ctx context.Context) error {
 	if n.broker == nil {
 		err = n.greetedByAll(ctx)
 	} else {
-		err = n.broker.InSync(n.controller.Image())
+		err = n.broker.InSync(n.controller.Image(), mayNameTopics)
 	}
 	if err != nil || !n.cfg.Controller {
 		return err

@@ -108,3 +108,22 @@ func TestProtectionWithoutEffectPreventsTheStart(t *testing.T) {
 		}
 	})
 }
+
+func TestInSyncPageOfASecuredNodeNamesNoTopic(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		w := rig.NewWard(t, map[string]string{"gregor.http.listener": "127.0.0.1:0"}, nil, nil)
+		w.Create("payroll", 1, "1", 2, 1)
+		rig.Stop(t, w.Brokers[1])
+		w.Put(2, "payroll", 0, 10)
+		rig.Stop(t, w.Brokers[2])
+		rig.Must(t, w.Brokers[1].Start("gregor.http.metrics.token=s3cret"))
+		rig.AwaitAnswer(t, w.Brokers[1], "/insyncz", "503 1 replicas of this broker are not in sync")
+		client := http.Client{Transport: &http.Transport{DialContext: loopback.DialContext, DisableKeepAlives: true}}
+		resp, err := client.Get(rig.HTTPAddress(t, w.Brokers[1]) + "/insyncz")
+		rig.Must(t, err)
+		defer resp.Body.Close()
+		if page, err := io.ReadAll(resp.Body); err != nil || strings.Contains(string(page), "payroll") {
+			t.Errorf("%s, %v", page, err)
+		}
+	})
+}
