@@ -2,6 +2,7 @@ package configs
 
 import (
 	"cmp"
+	"slices"
 	"sort"
 	"strings"
 
@@ -87,6 +88,19 @@ type Def struct {
 	valid validator
 }
 
+// dynamicWithListener are the read-only keys that can change if they have the prefix of a listener. Kafka accepts every
+// key with such a prefix, and reads it when it opens the listener.
+var dynamicWithListener = []string{"connections.max.reauth.ms", "ssl.principal.mapping.rules"}
+
+// ModeAs returns the mode of a broker key under a name that may have the prefix of a listener. The validation and the
+// use of dynamic values both depend on it, so that an accepted value takes effect.
+func (d *Def) ModeAs(name string) Mode {
+	if name != d.Name && slices.Contains(dynamicWithListener, d.Name) {
+		return PerBroker
+	}
+	return d.Mode
+}
+
 // index has the keys of a kind.
 type index struct {
 	sorted []*Def
@@ -132,7 +146,7 @@ func All(kind Kind) []*Def {
 // mechanismKeys are the keys that can have a SASL mechanism in their prefix, as in
 // listener.name.internal.scram-sha-256.sasl.jaas.config.
 var mechanismKeys = []string{"sasl.jaas.config", "sasl.login.callback.handler.class", "sasl.login.class",
-	"sasl.server.callback.handler.class", "connections.max.reauth.ms"}
+	"sasl.server.callback.handler.class", "connections.max.reauth.ms", "gregor.oauthbearer.required.claims"}
 
 // SplitListener splits a key such as listener.name.internal.ssl.keystore.location into the
 // name of the listener and the key without the prefix. It removes a SASL mechanism between

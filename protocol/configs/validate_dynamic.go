@@ -35,7 +35,7 @@ func ValidateDynamicBroker(static, current *Values, other, props map[string]stri
 		return err
 	}
 	for _, name := range slices.Sorted(maps.Keys(props)) {
-		if d, ok := Lookup(Broker, name); ok && d.Mode != ReadOnly {
+		if d, ok := Lookup(Broker, name); ok && d.ModeAs(name) != ReadOnly {
 			value, err := d.Parse(props[name])
 			if err == nil && d.Type == Class && value != d.DefaultValue() {
 				err = invalid(d.Name, value, "Class "+Format(value)+" could not be found.") // gregor has no other Java classes
@@ -51,6 +51,11 @@ func ValidateDynamicBroker(static, current *Values, other, props map[string]stri
 			return err
 		}
 		layers = []map[string]string{props, other}
+	}
+	const onlyInFile = "These configs would have no effect dynamically, write them into the node's file"
+	hasNoEffect := func(name string) bool { return isIgnored(current, name, props[name]) }
+	if err := refuse(props, onlyInFile, hasNoEffect); err != nil {
+		return err
 	}
 	now := static.Overlay(layers...)
 	if errs := now.Validate(); len(errs) > 0 {
@@ -72,6 +77,14 @@ func refuse(props map[string]string, text string, bad func(string) bool) error {
 		return nil
 	}
 	return errors.New(text + ": [" + strings.Join(names, ", ") + "]")
+}
+
+// isIgnored reports whether Kafka accepts a dynamic value that would not take effect in gregor.
+func isIgnored(current *Values, name, value string) bool {
+	d, known := Lookup(Broker, name)
+	present, isSet := current.Raw(name)
+	isInEffect := isSet && present == value
+	return known && d.ModeAs(name) == ReadOnly && !isInEffect
 }
 
 func perBrokerOnly(name string) bool {

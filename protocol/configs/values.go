@@ -86,7 +86,7 @@ func (v *Values) Overlay(layers ...map[string]string) *Values {
 		}
 		dynamic := make(map[string]string, len(layer))
 		for name, raw := range layer {
-			if d, ok := Lookup(v.kind, name); !ok || v.kind != Broker || d.Mode != ReadOnly {
+			if d, ok := Lookup(v.kind, name); !ok || v.kind != Broker || d.ModeAs(name) != ReadOnly {
 				dynamic[name] = raw
 			}
 		}

@@ -32,7 +32,8 @@ func usable(props map[string]string, perBroker bool) map[string]string {
 		d, known := configs.Lookup(configs.Broker, name)
 		if known {
 			_, err := d.ParseAs(name, raw)
-			if err != nil || d.Mode == configs.ReadOnly || d.Mode == configs.PerBroker && !perBroker {
+			mode := d.ModeAs(name)
+			if err != nil || mode == configs.ReadOnly || mode == configs.PerBroker && !perBroker {
 				continue
 			}
 		}
