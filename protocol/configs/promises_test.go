@@ -256,7 +256,7 @@ func validValues(t *testing.T, d *Def) string {
 	}
 	form, ok := map[validator]string{nonEmpty{}: "; not empty", gzipLevel{}: " 1 to 9, or -1", throttledReplicas{}: ` of partition:broker, or \*`,
 		offsetReset{}: ": earliest, latest, by_duration:…", voterList{}: " of id@host:port", hostPortList{}: " of host:port",
-		namePattern{}: ": regular expression (RE2)", settingRules{}: " of key=values",
+		namePattern{}: ": regular expression (RE2)", settingRules{}: " of key=values", claimList{}: " of claim=values",
 		hostAndPort{}: ": host:port", webListener{}: ": host:port, https://host:port", webAddress{}: ": URL", headerList{}: ": name=value,…"}[d.valid]
 	if !ok {
 		t.Errorf("%s: describe the values of %T in validValues", d.Name, d.valid)

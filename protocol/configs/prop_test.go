@@ -17,7 +17,7 @@ var propTypes = map[Type]string{Boolean: "Bool", String: "String", Class: "Strin
 	Double: "Double", List: "List", Password: "Secret"}
 
 // initialisms are the words of keys that Go writes in upper case.
-var initialisms = strings.Fields("acl api dn gssapi http id io ip isr jaas jwks jwt lz4 otlp san sasl ssl url")
+var initialisms = strings.Fields("acl api crl dn gssapi http id io ip isr jaas jwks jwt lz4 otlp san sasl ssl url")
 
 // goName returns the name of a key's variable in package prop.
 func goName(key string) string {

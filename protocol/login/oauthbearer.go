@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/jwks"
 	"github.com/gregorbroker/gregor/protocol/sasl"
@@ -19,7 +20,8 @@ import (
 func (b *Builder) oauthBearer(s scope) (sasl.Mechanism, error) {
 	v := s.values
 	if key := specific(s, prop.SASLOauthbearerJWTValidatorClass); !strings.HasPrefix(v.String(key), kafkaPackages) {
-		return nil, fmt.Errorf("%s: gregor loads no Java classes, and would accept tokens that this class refuses: remove the key to use its own checks", key)
+		return nil, fmt.Errorf("%s: gregor loads no Java classes, and would accept tokens that this class refuses: "+
+			"write its conditions into %s, and then remove the key", key, prop.GregorOauthbearerRequiredClaims)
 	}
 	if key := specific(s, prop.SASLOauthbearerJWKSEndpointURL); v.String(key) == "" {
 		return nil, s.unsecured(key.Name() + " is missing")
@@ -28,6 +30,13 @@ func (b *Builder) oauthBearer(s scope) (sasl.Mechanism, error) {
 		SubjectClaim: v.String(specific(s, prop.SASLOauthbearerSubClaimName)), ScopeClaim: v.String(specific(s, prop.SASLOauthbearerScopeClaimName)),
 		GroupsClaim: v.String(prop.GregorACLGroupsClaim),
 		Skew:        time.Duration(v.Int(specific(s, prop.SASLOauthbearerClockSkewSeconds))) * time.Second}
+	for _, text := range v.List(specific(s, prop.GregorOauthbearerRequiredClaims)) {
+		name, values, err := configs.ParseRequiredClaim(text)
+		if err != nil {
+			return nil, err
+		}
+		r.Required = append(r.Required, sasl.RequiredClaim{Name: name, Values: values})
+	}
 	if r.Issuer == "" && !s.allows("issuer") {
 		return nil, s.unchecked("issuer")
 	}

@@ -4,7 +4,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -29,6 +31,14 @@ type TokenRules struct {
 	GroupsClaim string
 	// Skew is the allowed difference between the clocks.
 	Skew time.Duration
+	// Required are the claims that a token must all have.
+	Required []RequiredClaim
+}
+
+// RequiredClaim is a claim that must be one of the values, or be a list that contains one.
+type RequiredClaim struct {
+	Name   string // see nestedClaim
+	Values []string
 }
 
 // tokenAlgorithms are the accepted signature algorithms. Symmetric algorithms are not accepted,
@@ -56,6 +66,11 @@ func (r *TokenRules) Validate(token string, now int64) (Identity, error) {
 	if err := checkScopes(claims[r.ScopeClaim]); err != nil {
 		return Identity{}, fmt.Errorf("claim %s: %w", r.ScopeClaim, err)
 	}
+	for _, required := range r.Required {
+		if !r.hasClaim(claims, required) {
+			return Identity{}, fmt.Errorf("claim %s is missing, or lacks the required value", required.Name)
+		}
+	}
 	name, _ := claims[r.SubjectClaim].(string)
 	if name = strings.TrimSpace(name); name == "" {
 		return Identity{}, fmt.Errorf("claim %s, which names the client, is missing", r.SubjectClaim)
@@ -67,6 +82,28 @@ func (r *TokenRules) Validate(token string, now int64) (Identity, error) {
 		}
 	}
 	return Identity{Principal: who, Expires: expires}, nil
+}
+
+func (r *TokenRules) hasClaim(claims map[string]any, required RequiredClaim) bool {
+	isRequired := func(value string) bool { return slices.Contains(required.Values, value) }
+	isRequiredScalar := func(claim any) bool {
+		switch c := claim.(type) {
+		case string:
+			return isRequired(c)
+		case bool:
+			return isRequired(strconv.FormatBool(c))
+		case float64:
+			isExact := math.Abs(c) < 1<<53 // larger numbers were rounded, and may equal another tenant's id
+			return isExact && isRequired(strconv.FormatFloat(c, 'f', -1, 64))
+		}
+		return false
+	}
+	claim := nestedClaim(claims, required.Name)
+	if scopes, isText := claim.(string); isText && required.Name == r.ScopeClaim { // RFC 8693, 4.2
+		return slices.ContainsFunc(strings.Fields(scopes), isRequired)
+	}
+	list, _ := claim.([]any)
+	return isRequiredScalar(claim) || slices.ContainsFunc(list, isRequiredScalar)
 }
 
 // groupsIn returns the groups in a claim. A claim that cannot be read is an error, because a DENY would be ignored.

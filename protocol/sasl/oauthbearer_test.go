@@ -134,3 +134,27 @@ func FuzzOAuthBearer(f *testing.F) {
 		}
 	})
 }
+
+func TestRequiredClaims(t *testing.T) {
+	key := newKey(t)
+	token := sign(t, key, jose.ES256, "", map[string]any{"sub": "alice", "iat": 0, "exp": tokenTime/1000 + 60,
+		"tenant": "ours too", "scope": "read write", "verified": true, "level": 3, "id": 9007199254740993,
+		"realm": map[string]any{"roles": []string{"reader", "writer"}}})
+	for text, want := range map[string]bool{
+		"tenant=ours too": true, "tenant=theirs|ours too": true, "tenant=ours": false, "absent=x": false,
+		"scope=write": true, "scope=writ": false, "verified=true": true, "verified=false": false,
+		"level=3": true, "level=4": false, "id=9007199254740992": false,
+		"realm.roles=writer": true, "realm.roles=admin": false, "realm=roles": false,
+		"level=3,verified=true": true, "level=3,verified=false": false,
+	} {
+		rules := TokenRules{SubjectClaim: "sub", ScopeClaim: "scope",
+			Keys: func(string) []jose.JSONWebKey { return []jose.JSONWebKey{{Key: &key.PublicKey}} }}
+		for claim := range strings.SplitSeq(text, ",") {
+			name, values, _ := strings.Cut(claim, "=")
+			rules.Required = append(rules.Required, RequiredClaim{name, strings.Split(values, "|")})
+		}
+		if _, err := rules.Validate(token, tokenTime); (err == nil) != want {
+			t.Errorf("%s: %v", text, err)
+		}
+	}
+}

@@ -3,6 +3,8 @@ package tlsconfig
 import (
 	"encoding/asn1"
 	"encoding/hex"
+	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -73,4 +75,27 @@ func (a attribute) text() (string, bool) {
 		return strings.ToValidUTF8(string(a.Value.Bytes), "\uFFFD"), true
 	}
 	return "", false
+}
+
+// canonicalName returns a text that is the same for names that Java considers equal (RFC 5280, 7.1). The text of a
+// name begins with the text of each name above it in the directory.
+func canonicalName(der []byte) string {
+	var names []attributeSET
+	if _, err := asn1.Unmarshal(der, &names); err != nil {
+		return hex.EncodeToString(der)
+	}
+	var b strings.Builder
+	for _, name := range names {
+		var parts []string
+		for _, a := range name {
+			value := hex.EncodeToString(a.Value.FullBytes)
+			if a.Value.Tag == asn1.TagPrintableString || a.Value.Tag == asn1.TagUTF8String {
+				value = strconv.Quote(strings.ToLower(strings.Join(strings.Fields(string(a.Value.Bytes)), " ")))
+			}
+			parts = append(parts, a.Type.String()+"="+value)
+		}
+		slices.Sort(parts)
+		b.WriteString(strings.Join(parts, "+") + ",")
+	}
+	return b.String()
 }

@@ -10,7 +10,9 @@ import (
 )
 
 // tryHandshake connects a client to a server in memory. It returns an error if they do not accept each other.
+// It ignores the revocation lists, which change independently of the stores.
 func tryHandshake(client, server *generation) error {
+	client, server = client.withRevocations(nil), server.withRevocations(nil)
 	a, b := bufferedPipe()
 	served := make(chan error, 1)
 	go func() {
@@ -23,7 +25,7 @@ func tryHandshake(client, server *generation) error {
 		served <- err
 	}()
 	c := client.client.Clone()
-	c.VerifyConnection = verifyServer(client.trust, "")
+	c.VerifyConnection = client.verifyServer("")
 	_, err := tls.Client(a, c).Read(make([]byte, 1))
 	close(a.out)
 	if refused := <-served; refused != nil && (err == nil || strings.HasPrefix(err.Error(), "remote error")) {

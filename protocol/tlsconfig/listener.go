@@ -54,6 +54,10 @@ type generation struct {
 	trust   *x509.CertPool
 	anchors []*x509.Certificate // the content of trust
 	rules   []mappingRule
+	// clientRules apply to the certificates of clients. waived describes the javaRules that are not among them.
+	clientRules []pathRule
+	waived      []error
+	revocations *revocations // nil without gregor.ssl.crl.location
 	// warnings describe the parts of the configuration that cannot be used.
 	warnings []error
 	selfTest error // the result of Listener.selfTest when the generation was created
@@ -79,6 +83,9 @@ func Load(v *configs.Values, o Options) (*Listener, error) {
 		return nil, l.describe(err)
 	}
 	l.current.Store(g)
+	if _, err := l.reloadRevocations(v); err != nil {
+		return nil, err
+	}
 	return l, nil
 }
 
@@ -101,6 +108,9 @@ func (l *Listener) Warnings() (out []string) {
 	}
 	if err := g.checkHost(l.Host); err != nil {
 		out = append(out, l.describe(err).Error())
+	}
+	if err := l.checkOwnRevocation(g); err != nil {
+		out = append(out, l.describe(fmt.Errorf("nodes cannot connect to each other: %w", err)).Error())
 	}
 	return out
 }
@@ -131,7 +141,7 @@ func (l *Listener) Client(host string) *tls.Config {
 	if g.source.identification == "" {
 		host = ""
 	}
-	verify := verifyServer(g.trust, host)
+	verify := g.verifyServer(host)
 	c.VerifyConnection = func(s tls.ConnectionState) error {
 		if err := verify(s); err != nil {
 			return &tls.CertificateVerificationError{UnverifiedCertificates: s.PeerCertificates, Err: err} // as the check in crypto/tls does
@@ -176,7 +186,8 @@ func (l *Listener) build(s source) (*generation, error) {
 	g.client = g.server.Clone()
 	g.client.InsecureSkipVerify = true // verifyServer verifies the server
 	g.server.ClientCAs = g.trust       // only tells clients the names of the authorities
-	g.server.VerifyConnection = verifyClient(g.trust)
+	g.server.VerifyConnection = g.verifyClient
+	g.clientRules, g.waived = l.clientRules(g)
 	switch s.clientAuth {
 	case "required":
 		g.server.ClientAuth = tls.RequireAnyClientCert

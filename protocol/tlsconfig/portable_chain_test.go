@@ -37,7 +37,7 @@ func TestChainsThatOtherClientsRefuse(t *testing.T) {
 		"gap in the store":     {list{leafOf(lowest), lowest.Cert, issuing.Cert}, list{lowest.Cert, root.Cert}, ErrNoRoot},
 		"expired root":         {list{leafOf(expired)}, list{expired.Cert}, ErrNoRoot},
 	} {
-		if err := CheckPortable(test.sent, test.trusted); !errors.Is(err, test.want) {
+		if err := CheckPortable(test.sent, test.trusted, time.Now()); !errors.Is(err, test.want) {
 			t.Errorf("%s: %v, want %v", name, err, test.want)
 		}
 	}
@@ -57,7 +57,7 @@ func TestALinkBetweenTwoKeysOfOneAuthorityIsNoRoot(t *testing.T) {
 		t.Errorf("IsRoot is %v for the root, and %v for the link", IsRoot(root.Cert), IsRoot(link.Cert))
 	}
 	onlyLink := []*x509.Certificate{link.Cert}
-	if err := CheckPortable(onlyLink, onlyLink); !errors.Is(err, ErrNoRoot) {
+	if err := CheckPortable(onlyLink, onlyLink, time.Now()); !errors.Is(err, ErrNoRoot) {
 		t.Errorf("a trust store with only the link: %v", err)
 	}
 	served, err := certificate(link.Key, []*x509.Certificate{link.Cert, root.Cert})

@@ -2,6 +2,7 @@ package tlsconfig
 
 import (
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -15,7 +16,15 @@ import (
 //
 // After an error the present configuration remains, except that a new trust store is used if it fits the present key
 // store. Otherwise a node that refuses its new certificate would also refuse the new certificates of the other nodes.
+//
+// New revocation lists are used independently of the stores.
 func (l *Listener) Reload(v *configs.Values) (changed bool, err error) {
+	hasNewLists, listErr := l.reloadRevocations(v)
+	hasNewStores, storeErr := l.reloadStores(v)
+	return hasNewLists || hasNewStores, errors.Join(listErr, storeErr)
+}
+
+func (l *Listener) reloadStores(v *configs.Values) (changed bool, err error) {
 	s, err := l.read(v)
 	if err != nil {
 		return false, l.describe(err)
@@ -45,6 +54,9 @@ func (l *Listener) Expires() (at time.Time) {
 
 // Check returns the error that Reload would return for v.
 func (l *Listener) Check(v *configs.Values) error {
+	if _, err := readRevocations(v.Listener(l.Name), l.current.Load().revocations); err != nil {
+		return l.describe(err)
+	}
 	s, err := l.read(v)
 	if err != nil {
 		return l.describe(err)
@@ -67,7 +79,10 @@ func (l *Listener) changedConfig(s source, v *configs.Values) (*generation, erro
 	if err != nil {
 		return nil, l.describe(err)
 	}
-	return g, nil
+	if len(now.waived) > 0 { // the other nodes may still have such certificates
+		g.clientRules, g.waived = now.clientRules, now.waived
+	}
+	return g.withRevocations(now.revocations), nil
 }
 
 func (g *generation) trustsNobody() bool { return g.trust != nil && g.trust.Equal(x509.NewCertPool()) }

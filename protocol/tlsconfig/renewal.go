@@ -22,6 +22,9 @@ func (l *Listener) checkRenewal(now, next *generation) error {
 	if next.trustsNobody() && !now.trustsNobody() {
 		return errors.New("the new trust store has no trusted certificate: add one with keytool -importcert")
 	}
+	if len(next.waived) > len(now.waived) {
+		return fmt.Errorf("the new certificate cannot be used: %w", errors.Unwrap(next.waived[0]))
+	}
 	if err := now.checkDates(next, time.Now()); err != nil {
 		return err
 	}
@@ -51,7 +54,7 @@ func (l *Listener) selfTest(g *generation, v *configs.Values) error {
 	}
 	for _, c := range g.server.Certificates {
 		chain, _ := parseCertificates(c.Certificate) // they were parsed before
-		if err := verifyChain(chain, g.trust, x509.ExtKeyUsageAny); err != nil {
+		if _, err := g.verifyChain(chain, x509.ExtKeyUsageAny); err != nil {
 			return fmt.Errorf("the nodes do not accept this certificate: %w", err)
 		}
 	}

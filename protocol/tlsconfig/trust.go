@@ -15,10 +15,10 @@ func trustAnchors(certs []*x509.Certificate) (pool *x509.CertPool, warning error
 	var expired []*x509.Certificate
 	for _, c := range certs {
 		if !c.IsCA && !IsRoot(c) {
-			pool.AddCert(c)
+			pool.AddCert(adapted(c))
 			continue
 		}
-		pool.AddCert(withoutDates(c))
+		pool.AddCert(adapted(withoutDates(c)))
 		if time.Now().After(c.NotAfter) {
 			expired = append(expired, c)
 		}
@@ -49,33 +49,40 @@ func withoutDates(c *x509.Certificate) *x509.Certificate {
 	return &undated
 }
 
-// verifyChain verifies the certificates that a peer has sent, of which the first is its own. If trusted is
-// nil, the system's certificates are trusted.
-func verifyChain(chain []*x509.Certificate, trusted *x509.CertPool, usage x509.ExtKeyUsage) error {
-	o := x509.VerifyOptions{Roots: trusted, Intermediates: x509.NewCertPool(), KeyUsages: []x509.ExtKeyUsage{usage}}
-	for _, c := range chain[1:] {
-		o.Intermediates.AddCert(c)
-	}
-	_, err := chain[0].Verify(o)
-	if err != nil && trusted != nil && IsRoot(chain[0]) {
-		// A chain of length 1 means that this certificate itself is in the trust store. Its dates then do not matter.
-		if found, err := withoutDates(chain[0]).Verify(o); err == nil && len(found[0]) == 1 {
-			return nil
+// verifyChain returns the paths from a peer's own certificate, which is the first of the chain, to the trust store.
+func (g *generation) verifyChain(chain []*x509.Certificate, usage x509.ExtKeyUsage) ([][]*x509.Certificate, error) {
+	o := x509.VerifyOptions{Roots: g.trust, KeyUsages: []x509.ExtKeyUsage{usage}}
+	paths, err := findPaths(chain, g.anchors, o)
+	if err != nil && g.trust != nil && IsRoot(chain[0]) {
+		// A path of length 1 means that this certificate itself is in the trust store. Its dates then do not matter.
+		found, err := findPaths([]*x509.Certificate{withoutDates(chain[0])}, g.anchors, o)
+		if err == nil && len(found[0]) == 1 {
+			return found, nil
 		}
+	}
+	return paths, err
+}
+
+// verifyPeer is verifyChain with further rules and the revocation lists.
+func (g *generation) verifyPeer(chain []*x509.Certificate, usage x509.ExtKeyUsage, rules []pathRule) error {
+	paths, err := g.verifyChain(chain, usage)
+	if err == nil {
+		paths, err = keepByRules(paths, rules, usage)
+	}
+	if err == nil {
+		_, err = keepPaths(paths, func(path []*x509.Certificate) error { return g.revocations.check(path, time.Now()) })
 	}
 	return err
 }
 
-// verifyClient returns a function that verifies the certificate of a client, also in a resumed session. It replaces
-// the check in crypto/tls, which refuses an expired self-signed certificate even if it is in the trust store.
-func verifyClient(trusted *x509.CertPool) func(tls.ConnectionState) error {
-	return func(s tls.ConnectionState) error {
-		if len(s.PeerCertificates) == 0 { // with ssl.client.auth=required, crypto/tls has already refused this client
-			return nil
-		}
-		if err := verifyChain(s.PeerCertificates, trusted, x509.ExtKeyUsageClientAuth); err != nil {
-			return &tls.CertificateVerificationError{UnverifiedCertificates: s.PeerCertificates, Err: err}
-		}
+// verifyClient verifies the certificate of a client, also in a resumed session. It replaces the check in crypto/tls,
+// which refuses an expired self-signed certificate even if it is in the trust store.
+func (g *generation) verifyClient(s tls.ConnectionState) error {
+	if len(s.PeerCertificates) == 0 { // with ssl.client.auth=required, crypto/tls has already refused this client
 		return nil
 	}
+	if err := g.verifyPeer(s.PeerCertificates, x509.ExtKeyUsageClientAuth, g.clientRules); err != nil {
+		return &tls.CertificateVerificationError{UnverifiedCertificates: s.PeerCertificates, Err: err}
+	}
+	return nil
 }

@@ -11,13 +11,13 @@ import (
 // verifyServer returns a function that verifies the certificate of a server. crypto/tls ignores the
 // common name of a certificate, but Java accepts it as the host name if there is no alternative name.
 // Certificates of Kafka clusters often have only a common name. If host is "", the name is not
-// checked.
-func verifyServer(trusted *x509.CertPool, host string) func(tls.ConnectionState) error {
+// checked. javaRules do not apply, so that doctor can connect and report them.
+func (g *generation) verifyServer(host string) func(tls.ConnectionState) error {
 	return func(s tls.ConnectionState) error {
 		if len(s.PeerCertificates) == 0 {
 			return errors.New("the server has no certificate")
 		}
-		if err := verifyChain(s.PeerCertificates, trusted, x509.ExtKeyUsageServerAuth); err != nil {
+		if err := g.verifyPeer(s.PeerCertificates, x509.ExtKeyUsageServerAuth, nil); err != nil {
 			return err
 		}
 		if host == "" {

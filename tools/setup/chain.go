@@ -20,9 +20,8 @@ func (s keyStore) verify(host string, trusted []*x509.Certificate, now time.Time
 	if len(s.chain) == 0 || !s.hasKeyOf(s.chain[0]) {
 		return nil, errors.New("its files need a certificate and the private key of that certificate")
 	}
-	paths, err := s.chain[0].Verify(x509.VerifyOptions{
-		DNSName: host, Roots: pool(trusted), Intermediates: pool(union(s.chain[1:], trusted)), CurrentTime: now,
-	})
+	paths, err := tlsconfig.Paths(slices.Concat(s.chain, trusted), trusted,
+		x509.VerifyOptions{DNSName: host, CurrentTime: now})
 	if _, isUnknown := errors.AsType[x509.UnknownAuthorityError](err); isUnknown {
 		err = errors.New("the authority of ca.pem has not signed it: " +
 			"add the intermediate certificates to its file, or correct ca.pem")
@@ -46,8 +45,11 @@ func (p trustPath) expiry() time.Time {
 	return slices.MinFunc(p, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }).NotAfter
 }
 
-// checkRoot fails for a path that Go and Java accept, but OpenSSL does not.
-func (p trustPath) checkRoot() error {
+// checkClients fails for a path that Go accepts, but Java or OpenSSL does not if a node sends this chain.
+func (p trustPath) checkClients(sent, trusted []*x509.Certificate, now time.Time) error {
+	if rejected, ok := errors.AsType[*tlsconfig.RejectedError](tlsconfig.CheckPortable(sent, trusted, now)); ok {
+		return rejected
+	}
 	last := p[len(p)-1]
 	if tlsconfig.IsRoot(last) {
 		return nil
@@ -71,12 +73,4 @@ func (p trustPath) served(known []*x509.Certificate, now time.Time) []*x509.Cert
 
 func hasSigned(issuer, c *x509.Certificate) bool {
 	return bytes.Equal(c.RawIssuer, issuer.RawSubject) && c.CheckSignatureFrom(issuer) == nil
-}
-
-func pool(certificates []*x509.Certificate) *x509.CertPool {
-	p := x509.NewCertPool()
-	for _, c := range certificates {
-		p.AddCert(c)
-	}
-	return p
 }

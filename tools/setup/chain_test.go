@@ -99,3 +99,21 @@ func TestANodeSendsTheIntermediateThatExpiresLast(t *testing.T) {
 		t.Errorf("the intermediate expires at %v, want %v", got.NotAfter, trusted[2].NotAfter)
 	}
 }
+
+func TestAnExpiredCopyOfTheIntermediateIsNamed(t *testing.T) {
+	s, own := newSite(t), newSite(t)
+	root := own.issue(nil, "root-ca", time.Hour)
+	renewed := own.issue(root, "issuing-ca", time.Hour)
+	template := *renewed.chain[0]
+	template.NotAfter = time.Now().Add(-time.Second)
+	der, err := x509.CreateCertificate(rand.Reader, &template, root.chain[0], template.PublicKey, root.key)
+	s.must(err)
+	expired, err := x509.ParseCertificate(der)
+	s.must(err)
+	own.write(AuthorityFile, encodeCertificates([]*x509.Certificate{root.chain[0], expired}))
+	own.save("a.pem", own.issue(renewed, "a", time.Hour), renewed.chain...)
+	p := s.run(Request{Combined: hosts("a"), Certificates: own.dir})
+	if !strings.Contains(fmt.Sprint(p.Warnings), "an expired certificate of CN=issuing-ca") {
+		t.Errorf("got the warnings %q", p.Warnings)
+	}
+}

@@ -55,7 +55,7 @@ func (p *Plan) newKeyStore(n Node) (store keyStore, err error) {
 	if expiry := verified.expiry(); p.Expiry.IsZero() || expiry.Before(p.Expiry) {
 		p.Expiry = expiry
 	}
-	if err := verified.checkRoot(); err != nil && p.needsRoot {
+	if err := verified.checkClients(store.chain, p.authority.roots, p.request.Now); err != nil && p.needsRoot {
 		return store, fmt.Errorf("%w; if you have no such client, add --force", err)
 	} else if err != nil {
 		p.warn("%v", err)

@@ -112,6 +112,7 @@ var (
 	GregorMetricsGroupsMax                               = Int{"gregor.metrics.groups.max"}                                   // broker
 	GregorMetricsPartitionsMax                           = Int{"gregor.metrics.partitions.max"}                               // broker
 	GregorMirrorSource                                   = String{"gregor.mirror.source"}                                     // topic
+	GregorOauthbearerRequiredClaims                      = List{"gregor.oauthbearer.required.claims"}                         // broker
 	GregorRegistryBrokerListenerName                     = String{"gregor.registry.broker.listener.name"}                     // broker
 	GregorRegistryHighestID                              = Int{"gregor.registry.highest.id"}                                  // broker
 	GregorRegistryListener                               = String{"gregor.registry.listener"}                                 // broker
@@ -136,6 +137,7 @@ var (
 	GregorSlowConnectionsAfterMs                         = Int{"gregor.slow.connections.after.ms"}                            // broker
 	GregorSlowConnectionsMax                             = Int{"gregor.slow.connections.max"}                                 // broker
 	GregorSlowConnectionsMaxBytes                        = Long{"gregor.slow.connections.max.bytes"}                          // broker
+	GregorSSLCRLLocation                                 = String{"gregor.ssl.crl.location"}                                  // broker
 	GregorSSLKernelEnable                                = Bool{"gregor.ssl.kernel.enable"}                                   // broker
 	GregorTopicRulesExemptPattern                        = String{"gregor.topic.rules.exempt.pattern"}                        // broker
 	GregorTopicRulesMaxPartitions                        = Int{"gregor.topic.rules.max.partitions"}                           // broker

@@ -62,7 +62,10 @@ func (e *examination) certificateChains(context.Context) {
 	}
 	for _, v := range e.answering {
 		where := atNode("broker", v.broker).name
-		switch err := tlsconfig.CheckPortable(v.certificates, e.dialer.Security.Trusted); {
+		err := tlsconfig.CheckPortable(v.certificates, e.dialer.Security.Trusted, time.Now())
+		switch _, isRejected := errors.AsType[*tlsconfig.RejectedError](err); {
+		case isRejected:
+			e.warn(where, oneLine(err.Error()), "Clients in Go, such as this one, accept it")
 		case errors.Is(err, tlsconfig.ErrNoRoot):
 			e.warn(where, "librdkafka and other OpenSSL clients refuse the certificate with this client's trust store, because "+err.Error(),
 				"Add the root CA to the clients' trust store, or replace the root if it has expired")

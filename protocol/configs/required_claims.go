@@ -1,0 +1,33 @@
+package configs
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// ParseRequiredClaim reads an element of gregor.oauthbearer.required.claims, which is name=value or name=one|other.
+func ParseRequiredClaim(text string) (name string, values []string, err error) {
+	name, list, _ := strings.Cut(text, "=")
+	for value := range strings.SplitSeq(list, "|") {
+		values = append(values, trim(value))
+	}
+	name = trim(name)
+	isExpression := strings.HasPrefix(name, "@") || strings.HasPrefix(list, "=") || strings.HasSuffix(name, "!")
+	if name == "" || isExpression || slices.Contains(values, "") {
+		return "", nil, fmt.Errorf("%q is no claim with its values: write name=value, or name=one|other", text)
+	}
+	return name, values, nil
+}
+
+// claimList accepts a List whose elements ParseRequiredClaim can read.
+type claimList struct{}
+
+func (claimList) check(name string, value any) error {
+	for _, text := range value.([]string) {
+		if _, _, err := ParseRequiredClaim(text); err != nil {
+			return plainly(name, name+": "+err.Error())
+		}
+	}
+	return nil
+}

@@ -1,0 +1,141 @@
+package tlsconfig
+
+import (
+	"crypto"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/asn1"
+	"encoding/pem"
+	"math/big"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/gregorbroker/gregor/protocol/configs"
+)
+
+type listChange func(*x509.RevocationList)
+
+func revoking(c *cert) listChange {
+	return func(l *x509.RevocationList) {
+		l.RevokedCertificateEntries = []x509.RevocationListEntry{{SerialNumber: c.SerialNumber,
+			RevocationTime: yesterday()}}
+	}
+}
+
+func until(end time.Time) listChange { return func(l *x509.RevocationList) { l.NextUpdate = end } }
+
+func critically(id asn1.ObjectIdentifier, content any) listChange {
+	var holder cert
+	extend(&holder, id, true, content)
+	return func(l *x509.RevocationList) { l.ExtraExtensions = holder.ExtraExtensions }
+}
+
+func listOf(issuer *cert, key crypto.Signer, changes ...listChange) string {
+	list := &x509.RevocationList{Number: big.NewInt(1), ThisUpdate: time.Now().AddDate(0, 0, -7),
+		NextUpdate: time.Now().AddDate(0, 0, 7)}
+	for _, change := range changes {
+		change(list)
+	}
+	der := value(x509.CreateRevocationList(rand.Reader, list, issuer, key))
+	return string(pem.EncodeToMemory(&pem.Block{Type: "X509 CRL", Bytes: der}))
+}
+
+func valuesWithLists(t *testing.T, own *chain, lists string, more ...string) *configs.Values {
+	path := filepath.Join(t.TempDir(), "lists.pem")
+	if err := os.WriteFile(path, []byte(lists), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	props := map[string]string{"listener.name.ssl.gregor.ssl.crl.location": path}
+	for _, key := range more {
+		props[key] = "invalid"
+	}
+	return valuesOf(own, own.trusted, props)
+}
+
+func hasError(err error, text string) bool {
+	return err == nil && text == "" || err != nil && text != "" && strings.Contains(err.Error(), text)
+}
+
+func TestEachCertificateNeedsACurrentListThatLacksIt(t *testing.T) {
+	c := generate(generatedChains["leaf-list-address"])
+	ofRoot := listOf(c.root, c.rootKey)
+	ofCA := func(changes ...listChange) string { return listOf(c.ca, c.caKey, changes...) }
+	part := func(address string) listChange {
+		var point issuingPoint
+		point.Name.Full = []asn1.RawValue{{Class: asn1.ClassContextSpecific, Tag: tagURI, Bytes: []byte(address)}}
+		return critically(oidIssuingPoint, point)
+	}
+	impostor := generate(func(*draft) {})
+	for name, test := range map[string]struct{ lists, want string }{
+		"valid":              {ofRoot + ofCA(), ""},
+		"another is revoked": {ofRoot + ofCA(revoking(c.ca)), ""},
+		"revoked":            {ofRoot + ofCA(revoking(c.leaf)), "is revoked"},
+		"revoked since":      {ofRoot + ofCA() + ofCA(revoking(c.leaf)), "is revoked"},
+		"CA is revoked": {listOf(c.root, c.rootKey, revoking(c.ca)) + ofCA(),
+			"Issuing CA,O=Example with the serial"},
+		"no list of the CA": {ofRoot, "list of CN=Issuing CA,O=Example is missing"},
+		"none of the root":  {ofCA(), "list of CN=Root CA,O=Example is missing"},
+		"other signature":   {ofRoot + listOf(impostor.ca, impostor.caKey), "is missing"},
+		"expired":           {ofRoot + ofCA(until(yesterday())), "has expired"},
+		"expired and new":   {ofRoot + ofCA() + ofCA(until(yesterday())), ""},
+		"its part":          {ofRoot + ofCA(part("http://127.0.0.1/ca.crl")), ""},
+		"another part":      {ofRoot + ofCA(part("http://127.0.0.1/2.crl")), "is missing"},
+		"only for CAs":      {ofRoot + ofCA(critically(oidIssuingPoint, issuingPoint{OnlyCAs: true})), "is missing"},
+	} {
+		l := value(Load(valuesWithLists(t, c, test.lists), Options{Name: "SSL"}))
+		for role, config := range map[string]*tls.Config{"client": l.Server(), "server": l.Client("app.example.com")} {
+			err := config.VerifyConnection(tls.ConnectionState{PeerCertificates: c.sent})
+			if !hasError(err, test.want) {
+				t.Errorf("%s, as a %s: %v, want %q", name, role, err, test.want)
+			}
+		}
+		if isDue := !l.RevocationsDue(time.Now()).IsZero(); isDue != (name == "expired") {
+			t.Errorf("%s: a list is due: %v", name, isDue)
+		}
+	}
+}
+
+func TestReloadOfRevocationLists(t *testing.T) {
+	c := generate(func(*draft) {})
+	ofRoot, valid := listOf(c.root, c.rootKey), listOf(c.ca, c.caKey)
+	l := value(Load(valuesWithLists(t, c, ofRoot+valid), Options{Name: "SSL", InterBroker: true}))
+	// The list revokes the node's own certificate, and the stores cannot be used.
+	changed, err := l.Reload(valuesWithLists(t, c, ofRoot+listOf(c.ca, c.caKey, revoking(c.leaf)), "ssl.keystore.key"))
+	if !changed || err == nil || !strings.Contains(strings.Join(l.Warnings(), ""), "nodes cannot connect") {
+		t.Errorf("changed: %v, %v, %q", changed, err, l.Warnings())
+	}
+	delta := listOf(c.ca, c.caKey, critically(asn1.ObjectIdentifier{2, 5, 29, 27}, 1))
+	for _, invalid := range []string{"", "text", ofRoot + valid[:len(valid)/2], ofRoot + delta, inPEM(c.root)} {
+		v := valuesWithLists(t, c, invalid)
+		if changed, err := l.Reload(v); changed || !hasError(err, "gregor.ssl.crl.location") || l.Check(v) == nil {
+			t.Errorf("%q: changed: %v, %v", invalid, changed, err)
+		}
+	}
+	if err := l.Server().VerifyConnection(tls.ConnectionState{PeerCertificates: c.sent}); !hasError(err, "is revoked") {
+		t.Errorf("after the invalid files: %v", err)
+	}
+}
+
+// openssl ca -gencrl has written this list.
+func TestRevocationListOfVersion1(t *testing.T) {
+	block, _ := pem.Decode(value(os.ReadFile("testdata/revocation/ca.pem")))
+	list := value(parseRevocations(value(os.ReadFile("testdata/revocation/version1.der")))).lists[0]
+	if !list.isSignedBy(value(x509.ParseCertificate(block.Bytes))) || !list.serials["7"] {
+		t.Errorf("the list has no valid signature, or lacks serial 7: %v", list.serials)
+	}
+}
+
+func FuzzParseRevocations(f *testing.F) {
+	c := generate(func(*draft) {})
+	f.Add([]byte(listOf(c.ca, c.caKey, revoking(c.leaf), critically(oidIssuingPoint, issuingPoint{OnlyUsers: true}))))
+	f.Add(value(os.ReadFile("testdata/revocation/version1.der")))
+	f.Fuzz(func(_ *testing.T, content []byte) {
+		if r, err := parseRevocations(content); err == nil {
+			_ = r.check([]*cert{c.leaf, c.ca, c.root}, time.Now())
+		}
+	})
+}
