@@ -34,6 +34,9 @@ func (n *Node) assemble() error {
 		return explainRelativePath(err)
 	}
 	n.certificates = certs
+	if err := refuseUnenforced(n.cfg, n.o.FS, certs.waivedRules()); err != nil {
+		return err
+	}
 	if n.ports, err = reservePorts(n.cfg, n.o.Reserve); err != nil {
 		return err
 	}
@@ -66,6 +69,7 @@ func (n *Node) assemble() error {
 	if err := n.assembleRoles(users); err != nil {
 		return err
 	}
+	n.reportUnenforced() // the folder of the metadata log exists now
 	if n.controllers != nil {
 		handler := n.controller.Handler()
 		if n.broker == nil {
@@ -168,7 +172,8 @@ func (n *Node) assembleRoles(users *scramUsers) error {
 	}
 	o := controller.Options{
 		Raft: n.quorumOptions(), Config: v, DiskIgnoresCase: n.folders.ignoresCase(),
-		Publishers: []image.Publisher{users.Publish, n.greeter.publish}, Local: n.certificates.publishAfter(publish), LeaderChanged: n.controllerChanged,
+		Publishers: []image.Publisher{users.Publish, n.greeter.publish}, LeaderChanged: n.controllerChanged,
+		Local:         n.watchRestrictions(n.certificates.publishAfter(publish)),
 		BootstrapPath: filepath.Join(n.cfg.MetadataDir, format.BootstrapFile),
 		Incarnation:   incarnation, Endpoints: endpoints(n.cfg.ControllerAdvertised),
 		Loggers: n.o.Log.levels, Active: n.links.Reports, Probe: n.o.Dial, AskBroker: n.askBroker, Denied: denials.warnIfNode,

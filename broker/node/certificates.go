@@ -187,6 +187,27 @@ func (c *certificates) warnings() (out []string) {
 	return out
 }
 
+// waivedRules returns a line for each of Java's checks of certificates that a listener does not apply.
+func (c *certificates) waivedRules() (out []string) {
+	listeners, _ := c.present()
+	for _, l := range listeners {
+		out = append(out, l.WaivedRules()...)
+	}
+	return out
+}
+
+// revocationsDue maps listeners to the expiry of a revocation list that must be replaced now, in ms since 1970.
+func (c *certificates) revocationsDue() map[string]int64 {
+	out := map[string]int64{}
+	listeners, _ := c.present()
+	for _, l := range listeners {
+		if at := l.RevocationsDue(time.Now()); !at.IsZero() {
+			out[l.Name] = at.UnixMilli()
+		}
+	}
+	return out
+}
+
 // check returns an error if the configuration v has certificates that reload() cannot use. A wrong file
 // does not prevent the change of other keys. Setting the present values again is Kafka's way to have
 // the files read again.

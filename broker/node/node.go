@@ -109,6 +109,7 @@ type Node struct {
 	folders         *folders
 	liveConfig      *liveconfig.Config
 	certificates    *certificates
+	restrictions    restrictions
 	logins          *listenerLogins
 	security        securities
 	audit           *audit.Log           // nil without gregor.audit.log.file

@@ -77,7 +77,7 @@ func (n *Node) reloadSecurity(v *configs.Values) {
 // checkSecurity returns an error if the configuration v has security settings that reloadSecurity
 // or secureAdded cannot use.
 func (n *Node) checkSecurity(v *configs.Values) error {
-	return errors.Join(n.certificates.check(v), n.logins.check(v), n.listeners.check(v))
+	return errors.Join(n.certificates.check(v), n.logins.check(v), n.listeners.check(v), n.refuseNewlyUnenforced(v))
 }
 
 // expandPasswords replaces the placeholders in the passwords of a dynamic configuration.

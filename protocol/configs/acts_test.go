@@ -77,6 +77,7 @@ func TestKeysWithAnEffectAreRead(t *testing.T) {
 var readWithoutEffect = map[string]bool{
 	"internal.segment.bytes": true, "metric.reporters": true, "principal.builder.class": true, "group.share.persister.class.name": true,
 	"alter.config.policy.class.name": true, "create.topic.policy.class.name": true, "ssl.engine.factory.class": true, "ssl.trustmanager.algorithm": true,
+	"client.quota.callback.class":        true,
 	"socket.connection.setup.timeout.ms": true, // gregor init writes it for clients
 }
 

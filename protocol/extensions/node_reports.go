@@ -65,6 +65,10 @@ type NodeReport struct {
 	OldLogins []UsageKey `json:"oldLogins,omitempty"`
 	// NewLogins are connected clients that have logged in with the second password.
 	NewLogins []UsageKey `json:"newLogins,omitempty"`
+	// Unenforced has a line with the cause and the fix for each restriction that the node does not enforce.
+	Unenforced []string `json:"unenforced,omitempty"`
+	// RevocationsDue maps listeners to the expiry of a revocation list that must be replaced now, in ms since 1970.
+	RevocationsDue map[string]int64 `json:"revocationsDue,omitempty"`
 }
 
 // RefusedClients are the clients that a listener keeps refusing for one reason. The node sends the words, so that

@@ -20,7 +20,7 @@ import (
 //  3. ~/.java.login.config, if no property names a file.
 func findJAASFiles(system map[string]string) (paths []string, err error) {
 	const property = "java.security.auth.login.config"
-	security := securityProperties(system)
+	security := SecurityProperties(system)
 	if value := strings.Trim(system[property], `"'`); value != "" && strings.EqualFold(security["policy.allowSystemProperty"], "true") {
 		location, only := strings.CutPrefix(value, "=")
 		path, err := pathOfLocation(location, system)
@@ -48,9 +48,9 @@ func findJAASFiles(system map[string]string) (paths []string, err error) {
 	return paths, nil
 }
 
-// securityProperties returns Java's security properties. They are in the file java.security of $JAVA_HOME, and
+// SecurityProperties returns Java's security properties. They are in the file java.security of $JAVA_HOME, and
 // in the file that the system property java.security.properties names. Files that cannot be read are ignored.
-func securityProperties(system map[string]string) map[string]string {
+func SecurityProperties(system map[string]string) map[string]string {
 	out := map[string]string{"policy.allowSystemProperty": "true", "security.overridePropertiesFile": "true"} // as in every JDK
 	if home := system["java.home"]; home != "" {
 		standard, _ := properties.ReadFile(filepath.Join(home, "conf", "security", "java.security"))

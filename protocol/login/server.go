@@ -181,5 +181,20 @@ func (s scope) refuseClasses(key prop.String, known []string) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("%s: gregor loads no Java classes: remove the key to use its own %s", name, s.mechanism)
+	return fmt.Errorf("%s: gregor loads no Java classes: %sremove the key to use its own %s",
+		name, s.beforeRemoving(key, class), s.mechanism)
+}
+
+// beforeRemoving says how to keep the checks of a class that examines clients, and returns "" for other classes.
+func (s scope) beforeRemoving(key prop.String, class string) string {
+	switch {
+	case key != prop.SASLServerCallbackHandlerClass:
+		return ""
+	case s.mechanism == sasl.OAuthBearer && strings.HasPrefix(class, "io.strimzi."):
+		return "add typ=Bearer to gregor.oauthbearer.required.claims " +
+			"unless oauth.check.access.token.type is false, and then "
+	case s.mechanism == sasl.OAuthBearer:
+		return "write its conditions into gregor.oauthbearer.required.claims, and then "
+	}
+	return "make sure that only the users whom it admits have credentials in the login module or the cluster, and then "
 }

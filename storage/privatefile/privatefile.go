@@ -25,6 +25,8 @@ const (
 const (
 	HighWatermark = "high-watermark" // the records before it are committed and on this disk
 	LastCommitted = "last-committed" // no leader may remove the records before it
+
+	RestrictionsEnforced = "restrictions-enforced" // the node has once started without a restriction that it ignores
 )
 
 // Files that exist only while a disk is tested.
@@ -48,7 +50,7 @@ const (
 var Names = [...][]string{
 	LogDirectory: {DeletedReplicas, LostRecords, RemoteSegments, RemoteStore, RemoteCompared},
 	Partition:    {SegmentList, RecentBatches},
-	MetadataLog:  {HighWatermark, LastCommitted},
+	MetadataLog:  {HighWatermark, LastCommitted, RestrictionsEnforced},
 	Transient:    {Probe, MetadataProbe},
 }
 

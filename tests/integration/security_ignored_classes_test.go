@@ -10,8 +10,8 @@ import (
 func TestEachIgnoredClassIsNamed(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
 		settings := map[string]string{}
-		for key := range strings.FieldsSeq(`replica.selector.class client.quota.callback.class kafka.metrics.reporters metric.reporters security.providers
-			principal.builder.class sasl.login.class sasl.oauthbearer.jwt.retriever.class group.share.dlq.manager.class.name
+		for key := range strings.FieldsSeq(`replica.selector.class kafka.metrics.reporters metric.reporters security.providers
+			sasl.login.class sasl.oauthbearer.jwt.retriever.class group.share.dlq.manager.class.name
 			listener.name.plaintext.oauthbearer.sasl.login.callback.handler.class`) {
 			settings[key] = "io.example.Mine"
 		}

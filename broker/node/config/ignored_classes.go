@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -11,19 +12,17 @@ import (
 )
 
 // ClassWarning returns a warning if a property names Java classes that the node ignores, and "" otherwise. The key may have
-// the prefix of a listener. A class that protects or stores data also prevents the start: see refuseClasses.
+// the prefix of a listener. Classes that restrict clients are left to Unenforced and Load.
 func ClassWarning(key, value string) string {
 	def, known := configs.Lookup(configs.Broker, key)
-	if !known || !classKeys.MatchString(def.Name) || strings.Contains(value, "${") && !isPolicy(def) { // a provider may name a class that is built in
+	mayBeBuiltIn := strings.Contains(value, "${") // a provider chooses the class
+	if !known || !classKeys.MatchString(def.Name) || mayBeBuiltIn {
 		return ""
 	}
 	classes := strings.Fields(strings.ReplaceAll(value, ",", " "))
 	names := strings.Join(slices.DeleteFunc(classes, func(class string) bool { return isBuiltIn(def, class) }), ", ")
-	switch {
-	case names == "":
+	if names == "" || restrictsClients(def) {
 		return ""
-	case isPolicy(def):
-		return fmt.Sprintf("%s: the policy %s is not enforced, because gregor cannot load Java classes: set gregor.topic.rules.* instead", key, names)
 	}
 	return fmt.Sprintf("%s: %s is ignored, because gregor cannot load Java classes: %s", key, names, insteadOfClass(def))
 }
@@ -31,8 +30,12 @@ func ClassWarning(key, value string) string {
 // classKeys matches the keys whose values are Java classes. Many of them do not have the type configs.Class.
 var classKeys = lazyregexp.New(`(\.class|\.class\.name|\.reporters|^security\.providers)$`)
 
-func isPolicy(def *configs.Def) bool {
-	return def.Name == prop.CreateTopicPolicyClassName.Name() || def.Name == prop.AlterConfigPolicyClassName.Name()
+func restrictsClients(def *configs.Def) bool {
+	others := []prop.String{prop.AuthorizerClassName, prop.SASLServerCallbackHandlerClass,
+		prop.SASLOauthbearerJWTValidatorClass}
+	return slices.ContainsFunc(slices.AppendSeq(others, maps.Keys(classReplacements)), func(key prop.String) bool {
+		return key.Name() == def.Name
+	})
 }
 
 // isBuiltIn reports whether a class needs no warning of its own, because gregor implements it or it is part of Kafka.
@@ -45,7 +48,7 @@ func isBuiltIn(def *configs.Def, class string) bool {
 	case prop.RemoteLogStorageManagerClassName.Name():
 		return true // an unknown class prevents the start, unless tiered storage is off
 	}
-	return strings.HasPrefix(class, "org.apache.kafka.") && !isPolicy(def)
+	return strings.HasPrefix(class, "org.apache.kafka.")
 }
 
 func insteadOfClass(def *configs.Def) string {

@@ -3,6 +3,7 @@ package config
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"slices"
 	"strconv"
@@ -18,28 +19,31 @@ import (
 func (n *Node) refuse() error {
 	return errors.Join(n.refuseListenerKeys(), n.refuseAuthorizer(), n.refuseClasses(), n.refuseSharedPort(prop.GregorHTTPListener, n.Values.String(prop.GregorHTTPListener)),
 		n.refuseUnknownHosts(), n.readRegistry(),
-		RefuseOpenListeners(n.Values, slices.Concat(n.Listeners, n.ControllerListeners)), n.refuseAuditTopic(), n.refuseHTTPSecurity(), n.refuseGroupsClaim())
+		RefuseOpenListeners(n.Values, slices.Concat(n.Listeners, n.ControllerListeners)), n.refuseAuditTopic(),
+		n.refuseHTTPSecurity(), n.refuseGroupsClaim(), n.refuseMisplacedChecks())
 }
 
-// standardAuthorizer is the only authorizer that gregor supports, because gregor cannot load Java
+// StandardAuthorizer is the only authorizer that gregor supports, because gregor cannot load Java
 // classes.
-const standardAuthorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+const StandardAuthorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
 
-// refuseAuthorizer returns an error for authorizers other than standardAuthorizer, for principal
+// refuseAuthorizer returns an error for authorizers other than StandardAuthorizer, for principal
 // builders, and for super users that are not valid principals.
 func (n *Node) refuseAuthorizer() error {
 	switch class := n.Values.String(prop.AuthorizerClassName); class {
 	case "":
 		return nil
-	case standardAuthorizer:
+	case StandardAuthorizer:
 		key := prop.PrincipalBuilderClass // with another builder, the names of the principals would differ from the names in the access rules
 		if d, _ := configs.Lookup(configs.Broker, key.Name()); n.Values.String(key) != *d.Default {
-			return fmt.Errorf("%s: %s: gregor cannot load Java classes, and the authorizer would not know the principals: remove the key", key, n.Values.String(key))
+			return fmt.Errorf("%s: %s: gregor cannot load Java classes, and the authorizer would not know the "+
+				"principals: %s, and then remove the key", key, n.Values.String(key), classReplacements[key])
 		}
 		_, err := authz.New(n.Values.Props()["super.users"], false)
 		return err
 	default:
-		return fmt.Errorf("authorizer.class.name: %s: gregor has only Kafka's own authorizer: set %s", class, standardAuthorizer)
+		return fmt.Errorf("authorizer.class.name: %s: gregor has only Kafka's own authorizer: write the rules of "+
+			"this one as ACLs, remove allow.everyone.if.no.acl.found, and then set %s", class, StandardAuthorizer)
 	}
 }
 
@@ -52,7 +56,25 @@ func (n *Node) refuseGroupsClaim() error {
 		}
 	}
 	if n.Values.String(key) != "" && n.Values.String(prop.AuthorizerClassName) == "" {
-		return fmt.Errorf("%s needs an authorizer: set authorizer.class.name=%s", key, standardAuthorizer)
+		return fmt.Errorf("%s needs an authorizer: set authorizer.class.name=%s", key, StandardAuthorizer)
+	}
+	return nil
+}
+
+// refuseMisplacedChecks returns an error if a key that rejects clients has a prefix with which it applies to nothing.
+func (n *Node) refuseMisplacedChecks() error {
+	protocols, _ := n.Values.ProtocolMap() // Load has validated it
+	lists, claims := prop.GregorSSLCRLLocation.Name(), prop.GregorOauthbearerRequiredClaims.Name()
+	effective := []string{lists, claims}
+	for _, listener := range append(slices.Collect(maps.Keys(protocols)), HTTPListener, RegistryListener, "console") {
+		prefix := "listener.name." + strings.ToLower(listener) + "."
+		effective = append(effective, prefix+lists, prefix+claims, prefix+"oauthbearer."+claims)
+	}
+	for _, name := range sortedKeys(n.Values.Props()) {
+		if (strings.HasSuffix(name, lists) || strings.HasSuffix(name, claims)) && !slices.Contains(effective, name) {
+			return fmt.Errorf("%s applies to no listener: "+
+				"write a name of listener.security.protocol.map in lower case", name)
+		}
 	}
 	return nil
 }

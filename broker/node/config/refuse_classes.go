@@ -26,20 +26,30 @@ func (n *Node) refuseClasses() error {
 		refuse(manager, n.Values.String(manager), "tiered topics would lose the remote segments that this class has recorded")
 	}
 	for _, e := range slices.Concat(n.Listeners, n.ControllerListeners) {
-		if !strings.HasSuffix(e.Protocol, "SSL") {
-			continue
-		}
-		v := n.Values.Listener(e.Name)
-		effect := fmt.Sprintf("listener %s would accept the certificates that this class refuses", e.Name)
-		factory, algorithm := prop.SSLEngineFactoryClass, prop.SSLTrustmanagerAlgorithm
-		if class := v.String(factory); class != "" && class != "org.apache.kafka.common.security.ssl.DefaultSslEngineFactory" {
-			refuse(factory, class, effect)
-		}
-		if name := v.String(algorithm); !slices.Contains(standardTrustManagers, strings.ToUpper(name)) {
-			refuse(algorithm, name, effect)
+		for _, line := range foreignTLSClasses(n.Values, e) {
+			errs = append(errs, errors.New(line))
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// foreignTLSClasses returns a line for each class of a third party that would check the certificates of a listener.
+func foreignTLSClasses(all *configs.Values, e configs.Endpoint) (lines []string) {
+	if !strings.HasSuffix(e.Protocol, "SSL") {
+		return nil
+	}
+	v := all.Listener(e.Name)
+	add := func(key prop.String) {
+		lines = append(lines, classNotEnforced(nameOnListener(all, e, key), key, v.String(key)+" on listener "+e.Name))
+	}
+	const standardFactory = "org.apache.kafka.common.security.ssl.DefaultSslEngineFactory"
+	if class := v.String(prop.SSLEngineFactoryClass); class != "" && class != standardFactory {
+		add(prop.SSLEngineFactoryClass)
+	}
+	if !slices.Contains(standardTrustManagers, strings.ToUpper(v.String(prop.SSLTrustmanagerAlgorithm))) {
+		add(prop.SSLTrustmanagerAlgorithm)
+	}
+	return lines
 }
 
 // standardTrustManagers are the names of the JDK's own algorithms, which check certificates as gregor does.

@@ -12,8 +12,8 @@ func TestLoadRefusesSettingsThatItCannotApply(t *testing.T) {
 		want  []string
 	}{
 		"another authorizer":        {map[string]string{"authorizer.class.name": "io.example.Authorizer"}, []string{"authorizer.class.name", "set org.apache.kafka.metadata.authorizer.StandardAuthorizer"}},
-		"another principal builder": {map[string]string{"authorizer.class.name": standardAuthorizer, "principal.builder.class": "io.example.Builder"}, []string{"principal.builder.class", "remove the key"}},
-		"a super user without type": {map[string]string{"authorizer.class.name": standardAuthorizer, "super.users": "admin"}, []string{"super.users", "User:admin"}},
+		"another principal builder": {map[string]string{"authorizer.class.name": StandardAuthorizer, "principal.builder.class": "io.example.Builder"}, []string{"principal.builder.class", "remove the key"}},
+		"a super user without type": {map[string]string{"authorizer.class.name": StandardAuthorizer, "super.users": "admin"}, []string{"super.users", "User:admin"}},
 		"one folder twice":          {map[string]string{"log.dirs": "/a,/b,/a/"}, []string{"Duplicate log directory found", "/a/"}},
 		"two listeners on one port": {map[string]string{"gregor.http.listener": "127.0.0.1:9092"}, []string{"gregor.http.listener", "PLAINTEXT://:9092"}},
 		"no address":                {map[string]string{"gregor.http.listener": "9404"}, []string{"gregor.http.listener", "host:port"}},
@@ -33,7 +33,10 @@ func TestLoadRefusesSettingsThatItCannotApply(t *testing.T) {
 			[]string{"rlmm.config.remote.log.metadata.topic.replication.factor", "three"}},
 		"more local than total retention": {map[string]string{"gregor.remote.storage.url": "file:///r", "log.retention.hours": "1", "log.local.retention.ms": "3600001"},
 			[]string{"log.local.retention.ms", "3600000"}},
-		"ZooKeeper": {map[string]string{"process.roles": "", "zookeeper.connect": "zk:2181"}, []string{"ZooKeeper is no longer supported"}},
+		"lists of no listener":    {map[string]string{"listener.name.PLAINTEXT.gregor.ssl.crl.location": "/crl"}, []string{"applies to no listener"}},
+		"a claim without a value": {map[string]string{"gregor.oauthbearer.required.claims": "tenant"}, []string{"write name=value"}},
+		"a claim as in Strimzi":   {map[string]string{"gregor.oauthbearer.required.claims": "@.tenant == 'a'"}, []string{"write name=value"}},
+		"ZooKeeper":               {map[string]string{"process.roles": "", "zookeeper.connect": "zk:2181"}, []string{"ZooKeeper is no longer supported"}},
 	} {
 		props := combined()
 		for k, v := range c.props {
@@ -56,7 +59,7 @@ func TestLoadRefusesSettingsThatItCannotApply(t *testing.T) {
 func TestLoadAcceptsSimilarSettings(t *testing.T) {
 	for name, c := range map[string]map[string]string{
 		"a secured listener in the map alone":  {"listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,EXTERNAL:SASL_SSL"},
-		"an authorizer":                        {"super.users": "User:admin; User:CN=box,O=x", "authorizer.class.name": standardAuthorizer},
+		"an authorizer":                        {"super.users": "User:admin; User:CN=box,O=x", "authorizer.class.name": StandardAuthorizer},
 		"text that no provider has":            {"broker.rack": "${env:HOME}", "config.providers": "file"},
 		"text without providers":               {"broker.rack": "${env:HOME}"},
 		"a port of its own":                    {"gregor.http.listener": "127.0.0.1:9404"},
@@ -107,16 +110,6 @@ property log.message.format.version is ignored, as in Apache Kafka 4: records al
 property zookeeper.session.timeout.ms is ignored, as in Apache Kafka 4: the controllers store the metadata, not ZooKeeper`
 	if got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
-	}
-}
-
-func TestIgnoredPoliciesAreNamed(t *testing.T) {
-	for _, key := range []string{"create.topic.policy.class.name", "alter.config.policy.class.name"} {
-		props := combined()
-		props[key] = "io.example.Policy"
-		if got := strings.Join(Warnings(props), "\n"); !strings.Contains(got, key+": the policy io.example.Policy is not enforced") {
-			t.Errorf("%s: the warnings are %q", key, got)
-		}
 	}
 }
 

@@ -36,7 +36,8 @@ func NewCA(name string) (*CA, error) { return NewCAUntil(name, nil, time.Time{})
 // NewCAUntil returns a certificate authority that parent has signed, or a self-signed one if parent is nil. Its
 // certificate expires at the time end, or after a day if end is zero.
 func NewCAUntil(name string, parent *CA, end time.Time) (*CA, error) {
-	template := &x509.Certificate{Subject: pkix.Name{CommonName: name}, IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
+	template := &x509.Certificate{Subject: pkix.Name{CommonName: name}, IsCA: true, BasicConstraintsValid: true,
+		KeyUsage:  x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
 		NotBefore: time.Unix(0, 0), NotAfter: end}
 	id, err := issue(template, parent)
 	if err != nil {

@@ -50,6 +50,8 @@ var checks = []check{
 	{"stray controllers", metadata, ofReports(nodeChecks.strayControllers)},
 	{"settings", metadata, ofReports(nodeChecks.compareSettings)},
 	{"overridden settings", metadata, ofReports(nodeChecks.overrides)},
+	{"restrictions", metadata, ofReports(nodeChecks.restrictions)},
+	{"revocation lists", metadata, ofReports(nodeChecks.revocationLists)},
 	{"duplicate node ids", metadata, ofReports(nodeChecks.duplicates)},
 	{"metadata disks", metadata, ofReports(nodeChecks.metadataDisks)},
 	{"the state of clients", metadata, ofReports(nodeChecks.clientState)},

@@ -52,6 +52,7 @@ const (
 	NodeRefused           State = "node-refused"
 	SettingsDiffer        State = "settings-differ"
 	SettingOverridden     State = "setting-overridden"
+	RestrictionIgnored    State = "restriction-ignored"
 	WorkStalled           State = "work-stalled"
 	ClientStateGrows      State = "client-state-grows"
 	ClientStateFull       State = "client-state-full"
@@ -120,9 +121,10 @@ const (
 // allStates are the names that --accept knows.
 var allStates = []State{
 	NoConnection, AdvertisedAddress, OldBroker, FeatureTooNew, CertificateExpires, ClocksDiffer, NodeUnreachable,
-	NodeRefused, SettingsDiffer, SettingOverridden, WorkStalled, ClientStateGrows, ClientStateFull, RepliesUnread,
-	FewReplicas, NoController, ControllerBehind, ControllerWithoutVote, HistoriesDiffer, BrokerFenced, BrokerImpaired,
-	RackDown, RackCut, RackAtRisk, NoLeader, UnderReplicated, UnderMinISR, MoveStuck, ThrottleForgotten, DiskNearlyFull,
+	NodeRefused, SettingsDiffer, SettingOverridden, RestrictionIgnored, WorkStalled, ClientStateGrows, ClientStateFull,
+	RepliesUnread, FewReplicas, NoController, ControllerBehind, ControllerWithoutVote, HistoriesDiffer, BrokerFenced,
+	BrokerImpaired, RackDown, RackCut, RackAtRisk, NoLeader, UnderReplicated, UnderMinISR, MoveStuck,
+	ThrottleForgotten, DiskNearlyFull,
 	DiskFull, DiskFailed, DataSetAside, RecordsMissing, RecordsDamaged, NoOffsetsTopic, TransactionStuck,
 	TransactionHanging, ProducerPerRequest, ConnectionPerRequest, CommitPerRecord, RebalanceLoop, MetadataStorm,
 	LoginLoop, GroupStalled, GroupLosesRecords, DeadLettersWait, QueueStandsStill, LocksExpire, WorkerHangs, JobsExpire,

@@ -73,6 +73,7 @@ var scenarios = map[string]struct {
 	"restore":      {restoreEnds, []State{RestoreUnfinished}},
 	"mirror":       {mirrorFails, []State{MirrorSilent, MirrorStopped, MirrorBehind, MirrorSplit, SwitchUnfinished}},
 	"settings":     {settingsDisagree, []State{SettingsDiffer, SettingOverridden, FewReplicas}},
+	"restriction":  {restrictionIsIgnored, []State{RestrictionIgnored}},
 	"followers":    {followersAreCut, []State{NodeUnreachable}},
 	"denied":       {nodeIsDenied, []State{NodeRefused, WorkStalled}},
 	"clients":      {clientsAreCareless, habitStates},

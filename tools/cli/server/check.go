@@ -54,8 +54,9 @@ func (f serverFlags) checkConfiguration(out io.Writer, file string) error {
 		if invalid = err; cfg != nil {
 			c.Warnings, c.Quorum = append(append(c.Warnings, cfg.MissingValues()...), web.warnings()...), s.describeQuorum(cfg)
 			doubts, tooNew := node.CheckMetadata(context.Background(), node.Options{Config: cfg})
-			c.Warnings = append(c.Warnings, doubts...)
-			invalid = errors.Join(node.CheckSecurity(cfg), err, tooNew)
+			tolerated, unenforced := node.CheckRestrictions(node.Options{Config: cfg})
+			c.Warnings = append(append(c.Warnings, doubts...), tolerated...)
+			invalid = errors.Join(node.CheckSecurity(cfg), unenforced, err, tooNew)
 		}
 	}
 	if c.Valid = invalid == nil; asJSON {

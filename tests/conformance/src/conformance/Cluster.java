@@ -65,6 +65,7 @@ public final class Cluster {
         Map<String, String> p = n.properties;
         p.putAll(Map.of("log.cleaner.dedupe.buffer.size", "2097152"));
         p.putAll(spec.properties);
+        p.remove("create.topic.policy.class.name"); // gregor does not start with it; the tests that need it are skipped
         p.replace("group.share.assignors", "org.apache.kafka.clients.consumer.RackAwareAssignor", "rack"); // the same rule as the test's class
         List<String> listeners = new ArrayList<>();
         if (n.broker) listeners.add(spec.brokerListener + "://localhost:" + n.port);
