@@ -2,17 +2,20 @@ package node
 
 import (
 	"errors"
+	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"sync/atomic"
 
 	"github.com/gregorbroker/gregor/broker/node/config"
 	"github.com/gregorbroker/gregor/broker/node/format"
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/protocol/configs"
+	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/privatefile"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
@@ -44,9 +47,26 @@ func refuseUnenforced(cfg *config.Node, fsys vfs.FS, waived []string) error {
 	}
 	switch hasRunGregor := has(privatefile.HighWatermark) || has(privatefile.LastCommitted); {
 	case !hasRunGregor:
-		return asErrors(append(unenforcedWithStored(cfg, fsys), waived...))
+		return errors.Join(asErrors(append(unenforcedWithStored(cfg, fsys), waived...)), checkStoredSecurity(cfg, fsys))
 	case has(privatefile.RestrictionsEnforced): // a stored value can be deleted only while the node runs
 		return asErrors(append(cfg.Unenforced(cfg.Values, nil), waived...))
+	}
+	return nil
+}
+
+// checkStoredSecurity returns an error if the stored TLS or SASL settings cannot be used. The node would fall back to
+// those of its file, which may admit more clients.
+func checkStoredSecurity(cfg *config.Node, fsys vfs.FS) error {
+	isAboutSecurity := func(key string) bool { return isTLSKey(key) || strings.Contains(key, "sasl.") }
+	img, last := readStoredConfig(cfg, fsys, isAboutSecurity)
+	if last == ids.NoOffset {
+		return nil
+	}
+	withStored := *cfg
+	withStored.Values = withStoredConfig(cfg, img)
+	if err := CheckSecurity(&withStored); err != nil {
+		return fmt.Errorf("with the dynamic configuration of node %d, which you can change while Apache Kafka runs: %w",
+			cfg.ID, err)
 	}
 	return nil
 }

@@ -62,6 +62,38 @@ func TestUnenforcedRestrictionStopsAllButAnUpgradedNode(t *testing.T) {
 	})
 }
 
+// storeUnchecked stores a dynamic value of node 1, as Apache Kafka could have. A controller accepts every value.
+func storeUnchecked(t *testing.T, controller *rig.Session, key, value string) {
+	resource := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeBroker,
+		ResourceName: "1", Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: key, Value: &value}}}
+	_, err := controller.Do(rig.Context(t), &kmsg.IncrementalAlterConfigsRequest{Version: 1,
+		Resources: []kmsg.IncrementalAlterConfigsRequestResource{resource}})
+	rig.Must(t, err)
+}
+
+// removePrivateFiles makes the metadata log look like one of Apache Kafka.
+func removePrivateFiles(t *testing.T, srv *node.Server) {
+	for _, name := range privatefile.Names[privatefile.MetadataLog] {
+		rig.Must(t, os.Remove(filepath.Join(srv.MetadataDir(), name)))
+	}
+}
+
+func TestUnusableStoredLoginsStopTheFirstStart(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		srv := rig.StartAt(t, node.Place{Format: rig.LoginUsers}, rig.WithLogins(nil))
+		controller := rig.OpenSession(t, srv.Controller())
+		_, err := controller.LogIn(sasl.Plain, sasl.NewPlainClient("node", "node-secret"))
+		rig.Must(t, err)
+		storeUnchecked(t, controller, "listener.name.plaintext.plain.sasl.jaas.config", "io.example.Mine required;")
+		rig.AwaitLine(t, srv, "Cannot use the new SASL settings")
+		rig.Stop(t, srv)
+		removePrivateFiles(t, srv)
+		if err := srv.Start(); err == nil || !strings.Contains(srv.Output(), "with the dynamic configuration") {
+			t.Errorf("%v\n%s", err, srv.Output())
+		}
+	})
+}
+
 func TestStoredRestrictionStopsTheFirstStart(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
 		const key = "listener.name.plaintext.sasl.oauthbearer.expected.audience"
@@ -70,20 +102,12 @@ func TestStoredRestrictionStopsTheFirstStart(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), "would have no effect") {
 			t.Errorf("the broker's answer: %v", err)
 		}
-		// A controller stores the key, as Apache Kafka has done.
-		set := &kmsg.IncrementalAlterConfigsRequest{Version: 1,
-			Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
-				ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: "1",
-				Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: key, Value: new("kafka")}}}}}
-		_, err = rig.OpenSession(t, srv.Controller()).Do(rig.Context(t), set)
-		rig.Must(t, err)
+		storeUnchecked(t, rig.OpenSession(t, srv.Controller()), key, "kafka")
 		rig.AwaitLine(t, srv, "ERROR.*"+key)
 		rig.Stop(t, srv)
 		rig.Must(t, srv.Start()) // otherwise nobody could delete the value
 		rig.Stop(t, srv)
-		for _, name := range privatefile.Names[privatefile.MetadataLog] {
-			rig.Must(t, os.Remove(filepath.Join(srv.MetadataDir(), name)))
-		}
+		removePrivateFiles(t, srv)
 		if err := srv.Start(); err == nil {
 			t.Fatal("the node has started")
 		}
