@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -48,6 +49,32 @@ type cluster struct {
 	more    map[string]string // additional properties of the nodes that `three` and `addLogin` start
 	// expectedError is a part of the error lines that the case causes on purpose, or "".
 	expectedError string
+	// checksFolders runs gregor check on the folder of each node of Apache Kafka that stops, or runs until the end.
+	checksFolders bool
+}
+
+// checkedCluster returns a cluster in which Apache Kafka's folders must not count as damaged.
+func (t *c) checkedCluster() *cluster { return &cluster{c: t, checksFolders: true} }
+
+func (k *cluster) checkKafkasFolder(s *node.Server) {
+	if !k.checksFolders || s.Name() != "apache" {
+		return
+	}
+	out, err := k.exec(exec.Command(k.gregor(), "check", s.LogDir()), "")
+	k.check(err)
+	k.wants(out, `^nothing is (wrong|damaged)`)
+}
+
+// checkRunningFolders kills the nodes and checks their folders. It returns the panic value that ends the case, or nil.
+func (k *cluster) checkRunningFolders() (failed any) {
+	defer func() { failed = recover() }()
+	for _, s := range k.servers {
+		if s.Alive() {
+			k.kill(s)
+			k.checkKafkasFolder(s)
+		}
+	}
+	return nil
 }
 
 func (t *c) cluster() *cluster { return &cluster{c: t} }
@@ -71,6 +98,9 @@ func (k *cluster) end() {
 	failed := recover()
 	if failed == nil {
 		failed = k.checkOutputs()
+	}
+	if failed == nil && k.checksFolders {
+		failed = k.checkRunningFolders()
 	}
 	if failed != nil {
 		k.log = append(k.log, k.servers.Keep())
@@ -131,6 +161,7 @@ func (k *cluster) stop(s *node.Server) {
 	if code != 0 && code != 143 { // 143 is the exit code of a JVM after SIGTERM
 		k.fatalf("%s: SIGTERM: code %d", s.Name(), code)
 	}
+	k.checkKafkasFolder(s)
 }
 
 // await calls the function `yes` until the function returns true.
@@ -229,7 +260,7 @@ func (k *cluster) fromSnapshot(s *node.Server) {
 
 // ourBroker runs a gregor broker beside an Apache broker, under an Apache controller.
 func ourBroker(t *c) {
-	k := t.cluster()
+	k := t.checkedCluster()
 	defer k.end()
 	ctrl := k.add(k.home.Light(), node.Place{ID: 100, Roles: "controller"})
 	ours := k.add(k.ours, node.Place{ID: 1, Roles: "broker", Controller: ctrl})
@@ -262,7 +293,7 @@ func ourBroker(t *c) {
 // staticVoters runs a gregor broker with a quorum of kraft.version 0. The controller runs Apache Kafka
 // first, then gregor, then Apache Kafka again.
 func staticVoters(t *c) {
-	k := t.cluster()
+	k := t.checkedCluster()
 	defer k.end()
 	ctrl := k.add(k.home.Light(), node.Place{ID: 100, Roles: "controller", Static: true})
 	ours := k.add(k.ours, node.Place{ID: 1, Roles: "broker", Controller: ctrl, Static: true})
@@ -287,7 +318,7 @@ func staticVoters(t *c) {
 // theirBrokers runs two Apache brokers under a gregor controller. The controller restarts, and one
 // broker loads a snapshot that the controller has written.
 func theirBrokers(t *c) {
-	k := t.cluster()
+	k := t.checkedCluster()
 	defer k.end()
 	ctrl := k.add(k.ours, node.Place{ID: 100, Roles: "controller"})
 	one := k.add(k.home.Light(), node.Place{ID: 1, Roles: "broker", Controller: ctrl})
@@ -321,7 +352,7 @@ func theirBrokers(t *c) {
 // folder is a case that runs Apache Kafka, then gregor, then Apache Kafka again on the same data
 // folder. Kafka's tools read the files that gregor has written.
 func folder(t *c) {
-	k := t.cluster()
+	k := t.checkedCluster()
 	defer k.end()
 	n := k.add(k.home.Light(), node.Place{})
 	k.srv = n

@@ -36,7 +36,7 @@ func (s *suite) rolls() {
 func rollAndBack(t *c, release string) {
 	home, err := apache.FetchServer(t.cache, release)
 	t.check(err)
-	k := t.cluster()
+	k := t.checkedCluster()
 	defer k.end()
 	k.more = map[string]string{"transaction.state.log.num.partitions": "3", "transaction.state.log.replication.factor": "3", "transaction.state.log.min.isr": "2"}
 	k.three(home.Light(), home.Light(), home.Light())
