@@ -76,7 +76,7 @@ func (h *History) Assign(epoch ids.LeaderEpoch, start ids.Offset) bool {
 func (h *History) EndOffset(epoch ids.LeaderEpoch, logEnd ids.Offset) ids.OffsetAndEpoch {
 	undefined := ids.OffsetAndEpoch{Offset: ids.NoOffset, Epoch: ids.NoEpoch}
 	last, ok := h.Latest()
-	if !ok || epoch < 0 || epoch > last.Epoch {
+	if !ok || epoch == ids.NoEpoch || epoch > last.Epoch {
 		return undefined
 	}
 	if epoch == last.Epoch {

@@ -18,14 +18,12 @@ func (s *suite) access() {
 	s.run("access/logins", func(t *c) { t.compare(twin.AskLogins) })
 	s.run("access/tokens", func(t *c) { t.compare(twin.AskTokens) })
 	s.run("access/delegation", func(t *c) { t.compare(twin.AskDelegationTokens) })
-	s.run("access/streams", func(t *c) {
-		t.useFollowed()
-		t.compare(twin.AskStreams)
-	})
+	s.run("access/streams", func(t *c) { t.compare(twin.AskStreams) })
 }
 
-// compare asks both servers. If their responses differ, it asks again.
+// compare asks gregor and the release of Apache Kafka that it follows. If their responses differ, it asks again.
 func (t *c) compare(ask func(node.Software) (twin.Answers, error)) {
+	t.useFollowed()
 	differences := func() []twin.Diff {
 		kafka, err := ask(t.home.Light())
 		t.check(err)

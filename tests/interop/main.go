@@ -75,13 +75,8 @@ func main() {
 		fatal(err)
 	}
 	if *record {
-		for name, f := range map[string]func() error{"answers": s.recordKafka, "cluster": s.recordCluster, "guests": s.recordAccess("guests", twin.AskAsGuests), "logins": s.recordAccess("logins", twin.AskLogins), "tokens": s.recordAccess("tokens", twin.AskTokens), "delegation": s.recordAccess("delegation", twin.AskDelegationTokens), "streams": s.recordStreams, "folder": s.goldenFolder, "assignors": s.recordAssignors} {
-			if !s.filter.selects(name) {
-				continue
-			}
-			if err := f(); err != nil {
-				fatal(err)
-			}
+		if err := s.record(); err != nil {
+			fatal(err)
 		}
 		return
 	}
@@ -104,6 +99,33 @@ func main() {
 	if bad > 0 || len(s.results) == 0 || underCI && s.skipped > 0 {
 		os.Exit(1)
 	}
+}
+
+// record writes the selected testdata. The responses are those of the release that gregor follows.
+func (s *suite) record() (err error) {
+	followed := *s
+	if followed.home, err = apache.FetchRelease(s.cache, apache.Followed); err != nil {
+		return err
+	}
+	for name, write := range map[string]func() error{
+		"answers":    followed.recordKafka,
+		"cluster":    followed.recordCluster,
+		"guests":     followed.recordAccess("guests", twin.AskAsGuests),
+		"logins":     followed.recordAccess("logins", twin.AskLogins),
+		"tokens":     followed.recordAccess("tokens", twin.AskTokens),
+		"delegation": followed.recordAccess("delegation", twin.AskDelegationTokens),
+		"streams":    followed.recordAccess("streams", twin.AskStreams),
+		"folder":     s.goldenFolder,
+		"assignors":  s.recordAssignors,
+	} {
+		if !s.filter.selects(name) {
+			continue
+		}
+		if err := write(); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // filter selects cases by their names. The field except may be nil.

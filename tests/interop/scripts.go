@@ -46,10 +46,12 @@ func (s *suite) scripts() {
 }
 
 // atFollowedLevels returns software that formats its folders with the feature levels of the followed release.
-func atFollowedLevels(sw node.Software) node.Software {
+func atFollowedLevels(sw node.Software) node.Software { return formattingAt(apache.Followed, sw) }
+
+func formattingAt(release string, sw node.Software) node.Software {
 	format := sw.Format
 	sw.Format = func(config, clusterID string, args ...string) *exec.Cmd {
-		return format(config, clusterID, append(args, "--release-version", apache.Followed)...)
+		return format(config, clusterID, append(args, "--release-version", release)...)
 	}
 	return sw
 }

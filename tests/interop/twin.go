@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/tests/rig/apache"
+	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/tests/rig/node"
 	"github.com/gregorbroker/gregor/tests/twin"
 )
@@ -28,7 +28,7 @@ func (s *suite) twin() {
 	}
 	var kafka twin.Answers
 	s.run("twin/ask-kafka", func(t *c) {
-		kafka, _ = t.ask(s.home.Light())
+		kafka = t.askKafka()
 	})
 	if kafka == nil {
 		return
@@ -38,7 +38,7 @@ func (s *suite) twin() {
 		t.check(err)
 		d := twin.Compare(recorded, kafka)
 		if len(d) > 0 {
-			again, _ := t.ask(s.home.Light())
+			again := t.askKafka()
 			d = twin.Confirmed(d, twin.Compare(recorded, again))
 		}
 		if len(d) > 0 {
@@ -58,7 +58,7 @@ func (s *suite) compareTwins(kafka twin.Answers) {
 	unexplained, _ := twin.Judge(diffs)
 	if len(unexplained) > 0 {
 		s.run("twin/ask-both-again", func(t *c) {
-			kafka, _ := t.ask(s.home.Light())
+			kafka := t.askKafka()
 			ours, _ := t.ask(t.srv.Software())
 			unexplained = twin.Confirmed(unexplained, twin.Compare(kafka, ours))
 		})
@@ -89,7 +89,7 @@ func (s *suite) compareTwins(kafka twin.Answers) {
 	if *against == "gregor" {
 		s.run("twin/allowed-differences", func(t *c) {
 			if unused := twin.Unused(diffs); len(unused) > 0 {
-				t.log = append(t.log, "allowed differences that are none any more (remove them from tests/twin/allow.go): "+strings.Join(unused, "; "))
+				fmt.Println("remove these differences from tests/twin/allow.go:", strings.Join(unused, "; "))
 			}
 		})
 	}
@@ -102,6 +102,12 @@ func asked(a twin.Answers, name string) bool {
 		}
 	}
 	return false
+}
+
+func (t *c) askKafka() twin.Answers {
+	t.useFollowed()
+	answers, _ := t.ask(atDefaultLevels(t.home.Light()))
+	return answers
 }
 
 // ask starts a new server, because some requests list everything that exists, and returns its responses.
@@ -120,7 +126,7 @@ func (t *c) ask(sw node.Software) (twin.Answers, map[int16]twin.Range) {
 // recordKafka writes the responses of Apache Kafka into the testdata folders. With -keys it only
 // replaces the responses to the selected requests.
 func (s *suite) recordKafka() error {
-	oracle, err := node.Run(s.home.Software("1G"), nil)
+	oracle, err := node.Run(atDefaultLevels(s.home.Software("1G")), nil)
 	if err != nil {
 		return err
 	}
@@ -147,11 +153,7 @@ func (s *suite) recordKafka() error {
 	return twin.WriteFrames(filepath.Join(dir, "frames.txt"), frames, func(key int16) bool { return !chosen.MatchString(kmsg.NameForKey(key)) })
 }
 
-// recordStreams writes the responses about streams groups, from the release that gregor follows.
-func (s *suite) recordStreams() (err error) {
-	followed := *s
-	if followed.home, err = apache.FetchRelease(s.cache, apache.Followed); err != nil {
-		return err
-	}
-	return followed.recordAccess("streams", twin.AskStreams)()
+// atDefaultLevels returns software that formats its folders with the feature levels of a new cluster of gregor.
+func atDefaultLevels(sw node.Software) node.Software {
+	return formattingAt(image.DefaultMetadataVersion.String(), sw)
 }

@@ -17,11 +17,24 @@ const rejoinsMissingGroup = "A heartbeat of a member whose group was deleted, or
 	"answered UNKNOWN_MEMBER_ID, so the member joins again. Kafka answers GROUP_ID_NOT_FOUND, which is fatal for " +
 	"Java and librdkafka (KAFKA-21857)"
 
+const keysOfKafka44 = `errors\.deadletterqueue\..*|(log\.)?remote\.copy\.lag\..*|max\.decompressed\.message\.bytes|` +
+	`(group\.)?streams\.(assignors|assignor\.name|rack\.aware\.assignment\.tags|` +
+	`topology\.description\.plugin\.class)|` +
+	`sasl\.oauthbearer\.allow\.unverified\..*`
+
 // allowed lists the accepted differences between gregor and Apache Kafka. Their reasons are
 // printed in docs/reference/compatibility.md without the titles, so each names its request.
 var allowed = []Allowed{
-	{aboutRequests, `^ApiVersions `, `ApiKeys\[`, "gregor advertises the keys and versions of Apache Kafka 4.4; the table of requests shows which ones 4.3 lacks"},
-	{aboutRequests, `^ApiVersions `, `SupportedFeatures\["(metadata|share)\.version"\]\.MaxVersion$`, "gregor also supports the feature levels of Apache Kafka 4.4"},
+	{aboutConfiguration, `^(CreateTopics|DescribeConfigs) `, `\.Configs(\.len|\["(` + keysOfKafka44 + `)"\])$`,
+		"DescribeConfigs and CreateTopics return the configuration keys that are new in Kafka 4.4 only if they are " +
+			"set, so that tools show the same as with Kafka 4.3"},
+	{aboutShareGroups, `^WriteShareGroupState .*: no epoch$`, ``, "ReadShareGroupState and " +
+		"WriteShareGroupState accept the epoch -1, as Kafka 4.3 does. Kafka 4.4 answers INVALID_REQUEST"},
+	{aboutShareGroups, `^WriteShareGroupState .*: epochs$`, `DeliveryCompleteCount$`, "A WriteShareGroupState " +
+		"always replaces DeliveryCompleteCount, as in Kafka 4.3. Kafka 4.4 keeps the stored count if the start " +
+		"offset is older, and the higher count if it is the same"},
+	{aboutRequests, `^ApiVersions .*: on the controller listener$`, `ApiKeys\[(41|50)\]`, "A controller does not " +
+		"advertise DescribeDelegationToken and DescribeUserScramCredentials. Kafka's does, but cannot answer them"},
 	{aboutRecords, `^Produce .*: null records$`, ``, "A Produce with null records is answered INVALID_RECORD. Kafka fails with an internal error and never answers"},
 	{aboutRecords, `^Produce .*: (idempotent: (sequence wraps|unknown producer starts in the middle)|a transaction begins with a later sequence number)$`, ``, "Kafka before 4.5 accepts any first sequence number in a log that has never had a record, and then refuses the batch that was overtaken; gregor answers another number than 0 with the retriable NOT_ENOUGH_REPLICAS, and accepts the oldest batch that the producer sends again"},
 	{aboutRecords, `^Produce .*: idempotent: six batches, then the first again$`, `^2 `, "Kafka recognizes the retries of a producer's last five batches, and after a restart only of the last one; gregor also finds older batches in the log, and answers with their offsets, or with DUPLICATE_SEQUENCE_NUMBER if they were deleted or lie far back"},
@@ -43,10 +56,8 @@ var allowed = []Allowed{
 		"member during a rollback to the classic protocol (KAFKA-21858)"},
 	{aboutTransactions, `^InitProducerID .*: in a transaction, epoch of the (past|future)$`, `ErrorCode$`, "An InitProducerId with another epoch than the producer's is refused as fenced, also during a transaction. Kafka aborts that transaction, so a zombie can end its successor"},
 	{aboutShareGroups, `^ShareGroupHeartbeat .*: previous epoch$`, `Assignment`, "A ShareGroupHeartbeat in the member's previous epoch gets the assignment again, because the member has missed a response. Kafka leaves it out"},
-	{aboutShareGroups, `^ShareFetch .*: an unknown topic, acked$`, ``, "A ShareFetch that acknowledges records of an unknown topic is answered UNKNOWN_TOPIC_ID. Kafka answers UNKNOWN_SERVER_ERROR"},
 	{aboutController, `^UpdateRaftVoter .*: voter of another cluster$`, `CurrentLeader`, "The response to an UpdateRaftVoter from another cluster does not name the leader. Kafka's does"},
 	{aboutRecords, `^(Fetch|ListOffsets) .*: isolation that is none$`, ``, "Fetch and ListOffsets treat an unknown isolation level as read_uncommitted. Kafka answers UNKNOWN_SERVER_ERROR"},
-	{aboutRecords, `^OffsetForLeaderEpoch .*: epoch below none$`, `(EndOffset|LeaderEpoch)$`, "OffsetForLeaderEpoch treats every negative epoch as unknown. Kafka treats one other than -1 as a very old epoch"},
 	{aboutRecords, `^Produce .*: same partition twice$`, ``, "If a Produce names a partition twice, gregor appends all batches and answers for each. Kafka appends the last batch and silently drops the others"},
 	{aboutShareGroups, `ShareGroupState v.*: (state that exists|leader epochs)$`, `Partitions\[0\].LeaderEpoch$`, "InitializeShareGroupState resets the leader epoch of a state that exists in Kafka, which then accepts writes of former leaders; gregor keeps it"},
 	{aboutReplication, `^AlterPartitionAssignments .*: (add a replica and give it up for what there was|another order, then away)$`, ``, "Kafka keeps the replica of a reassignment that another one has taken back, and waits for it without end; gregor completes the reassignment"},

@@ -164,20 +164,32 @@ var beyond = []struct {
 	{aboutConfiguration, []string{
 		"If a configuration violates several rules, each violation is reported on its own line. Kafka reports only the first.",
 		"DescribeConfigs returns gregor's own documentation of configuration keys.",
-		"DescribeConfigs returns the configuration keys that are new in Kafka 4.4 only if they are set, so that tools show the same as with Kafka 4.3.",
 		"A comma at the end of a list in server.properties is ignored. Kafka refuses it in most lists.",
 		"If a configuration provider has no value for a placeholder, a node warns and uses the placeholder as the value, as Kafka does. There are two exceptions, because anybody could guess the placeholder. In `sasl.jaas.config` a random text takes its place, so that nobody can log in with this password. In `delegation.token.secret.key` it turns delegation tokens off. In the dynamic configuration, only passwords can refer to providers, and only to those of server.properties, so that a client cannot read files of the node.",
 	}},
 	{aboutListeners, []string{
 		"A listener on localhost is open on both 127.0.0.1 and ::1, because librdkafka picks one of them at random. Kafka opens only the first address of the name.",
 		"An invalid value of a key with the prefix of a listener that the node does not have causes a warning; Kafka ignores it silently. This listener cannot be added until the key has a valid value.",
+		"Dynamic values of `connections.max.reauth.ms` and `ssl.principal.mapping.rules` with a listener's " +
+			"prefix apply to its new connections at once. Other read-only keys with such a prefix, such as " +
+			"`sasl.oauthbearer.jwks.endpoint.url`, are rejected: write them into the file. Kafka accepts them " +
+			"all, and reads them when it opens the listener.",
 		"A listener that is added while the broker runs is refused if its certificates or its SASL settings cannot be used. Kafka accepts it, does not open its port, and logs an error.",
 		"A listener that was added while the broker ran is advertised to clients after the next start, unless `advertised.listeners` is set. Kafka does this only if the metadata snapshot on its disk contains the change.",
 		"If the dynamic value of `listeners` contains another port for a listener of server.properties, Kafka may use this port after a restart. gregor uses the port in server.properties.",
 	}},
 	{aboutJava, []string{
-		"Keys whose values are Java classes are accepted but have no effect. The exceptions are `authorizer.class.name`, `sasl.server.callback.handler.class` and `sasl.oauthbearer.jwt.validator.class`: a node refuses to start with a class that Kafka does not have. `sasl.oauthbearer.jwt.retriever.class` chooses the grant jwt-bearer if it names Kafka's JwtBearerJwtRetriever. With an authorizer, it also refuses a `principal.builder.class`, because the access control entries would name other principals: remove the key, and map the names of certificates with `ssl.principal.mapping.rules`.",
-		"A node also refuses to start with a third party's `group.share.persister.class.name` on a broker, and with a third party's `ssl.engine.factory.class` or `ssl.trustmanager.algorithm` on a TLS listener. Ignoring them would lose state or open access. The policies `create.topic.policy.class.name` and `alter.config.policy.class.name` are not enforced, and a controller warns of that: set [topic rules](../guide/security.md#set-topic-rules) instead.",
+		"gregor loads no Java classes. A node does not start with a third party's authorizer, " +
+			"`sasl.server.callback.handler.class`, `sasl.oauthbearer.jwt.validator.class` or " +
+			"`group.share.persister.class.name`, nor with its `ssl.engine.factory.class` or " +
+			"`ssl.trustmanager.algorithm` on a TLS listener.",
+		"Policies, quota callbacks, principal builders, unknown options of login modules, and Java's " +
+			"revocation checks [stop the start](../guide/migration.md#check-the-configuration). Other " +
+			"classes cause a warning. `sasl.oauthbearer.jwt.retriever.class` chooses the grant jwt-bearer if it " +
+			"names Kafka's JwtBearerJwtRetriever.",
+		"Java's choice of groups and signature schemes for TLS (`jdk.tls.namedGroups`, " +
+			"`jdk.tls.server.SignatureSchemes`), its security providers, and the crypto policies of the operating " +
+			"system are ignored.",
 		"Java's system properties come from the options `-Dname=value` in `KAFKA_OPTS`, `JAVA_TOOL_OPTIONS` and the similar variables. They name the JAAS file and the default trust store, which must be a file, and replace `${name}` in the JAAS file. As in Java, JAAS files can also be named by `login.config.url.N` in the file of `-Djava.security.properties` or in the `java.security` of `$JAVA_HOME`, and the default is `~/.java.login.config`. URLs must be `file:` URLs, and `include` in `java.security` is ignored.",
 		"A third party's assignor of groups stops the start too. So does, on a broker with tiered storage, a `remote.log.storage.manager.class.name` other than Aiven's plugin and LocalTieredStorage, or a third party's `remote.log.metadata.manager.class.name`.",
 		"Regular expressions in `ssl.principal.mapping.rules`, `sasl.kerberos.principal.to.local.rules` and `allowlist.pattern` have Java's syntax. A node does not start with the flag `c`, `\\N{name}`, `\\b{g}`, `\\p{javaMirrored}`, the four-letter code of a script (`\\p{IsLatn}`), or a Unicode block other than the 25 common ones in `protocol/javaregexp/properties.go`. `(?i)` also ignores the case of letters outside ASCII. A match that takes more than a second fails the login.",
@@ -191,6 +203,14 @@ var beyond = []struct {
 	}},
 	{aboutEncryption, []string{
 		"TLS has the versions 1.2 and 1.3, and the cipher suites of Go. If `ssl.enabled.protocols` has only older versions, a node warns and uses 1.2 and 1.3. If `ssl.cipher.suites` has only suites that Go lacks, such as those with DHE or with CBC and SHA-384, it warns and uses ECDHE with AES-GCM. Clients without these cannot connect. It refuses to start instead if such a list has a name that Java does not know, or if no suite in the list belongs to an enabled version. If `ssl.cipher.suites` has one suite of TLS 1.3, all three are allowed.",
+		"The certificates of clients must pass Java's checks. gregor also rejects these chains, which Java " +
+			"accepts and OpenSSL does not: an intermediate CA whose extended key usage lacks the client's, and a " +
+			"root whose path length or name constraints are violated. Of a root's constraints on distinguished " +
+			"names, only critical ones apply.",
+		"For the certificates of servers, nodes and commands leave out the checks that only Java makes, such " +
+			"as that of the key usage. `init` and `doctor` warn if Java or OpenSSL would reject such a chain.",
+		"Revocation lists come from [a file](security.md#revoked-certificates). Java downloads them, or uses " +
+			"OCSP.",
 		"A node accepts a key store of a new authority together with its trust store, and warns. Kafka refuses this for the inter-broker listener.",
 		"Certificates with a SHA-1 signature are not accepted; Java accepts them. Java also accepts any expired certificate that is itself in the trust store; gregor does so only for authorities and self-signed certificates. A node refuses to start if its inter-broker listener has a certificate that it does not accept: issue the certificate again.",
 		"Private keys must be RSA, EC with a NIST curve, or Ed25519. Others, such as DSA, RSASSA-PSS and Ed448, are left out with a warning. A node refuses to start if a key store has only such keys, because it would lead partitions that the clients of this listener cannot reach. Trusted certificates that Go cannot read are left out with a warning.",

@@ -19,7 +19,7 @@ func Compatibility(recorded Answers, skip string) string {
 		"Apache Kafka 4.3 can join; a higher version is used only [on request](../guide/upgrade.md).\n\n" +
 		"This page lists the [requests](#requests), the known [differences](#differences-from-apache-kafka), and the\n" +
 		"[tests of Apache Kafka](#tests-of-apache-kafka-that-are-left-out) that do not run with gregor. [Tests](../internals/testing.md) send the same requests, good and bad,\n" +
-		"to Apache Kafka " + apache.Version + " (for streams groups: " + apache.Followed + ") and to gregor, and fail on a difference in an error code or field that is not listed here.\n\n" +
+		"to Apache Kafka " + apache.Followed + " and to gregor, and fail on a difference in an error code or field that is not listed here.\n\n" +
 		"<!-- Generated. Edit tests/twin/allow.go or beyond.go, and run: go test ./tests/twin -run TestDocument -rewrite -->\n" +
 		requestTable(recordedVersions(recorded)) + differences() + LeftOut(skip)
 }
@@ -35,7 +35,7 @@ func requestTable(kafka map[int16]Range) string {
 		"The table has the versions that ApiVersions advertises. For each key that gregor serves, they are those of Apache Kafka " + apache.Followed + ".\n" +
 		"Both servers advertise Produce 0 to 2 for old versions of librdkafka, and refuse requests in these versions. The keys 71 and 72 are advertised only if\n" +
 		"[client metrics](#quotas-and-client-metrics) are set up. The keys 4 to 7 do not exist in a KRaft cluster.\n\n" +
-		"| key | name | listener | gregor | Apache Kafka " + apache.Version + " |\n|---:|---|---|---|---|\n")
+		"| key | name | listener | gregor | Apache Kafka " + apache.Followed + " |\n|---:|---|---|---|---|\n")
 	for _, e := range apikey.All() {
 		if !e.Broker && !e.Controller {
 			continue
@@ -56,7 +56,7 @@ func requestTable(kafka map[int16]Range) string {
 // recordedVersions returns the versions that Kafka has advertised on its two listeners.
 func recordedVersions(recorded Answers) map[int16]Range {
 	ranges := map[int16]Range{}
-	for _, line := range slices.Concat(recorded["ApiVersions v4 (controller listener): on the controller listener"], recorded["ApiVersions v4: as librdkafka asks"]) {
+	for _, line := range slices.Concat(recorded["ApiVersions v0 (controller listener): on the controller listener"], recorded["ApiVersions v0: as librdkafka asks"]) {
 		var key, version int16
 		if n, _ := fmt.Sscanf(line, "1 ApiKeys[%d].MinVersion = %d", &key, &version); n == 2 {
 			ranges[key] = Range{version, ranges[key].Max}

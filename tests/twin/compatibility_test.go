@@ -67,7 +67,7 @@ func TestDocumentHasEveryRequest(t *testing.T) {
 			t.Errorf("%s: the row is %q, but protocol/apikey has %+v", e.Name, row, e)
 		}
 	}
-	if want := "\n| 18 | ApiVersions | broker, controller | 0–5 | 0–4 |\n"; !strings.Contains(page, want) {
+	if want := "\n| 18 | ApiVersions | broker, controller | 0–5 | 0–5 |\n"; !strings.Contains(page, want) {
 		t.Errorf("the page lacks the row %q", want)
 	}
 }

@@ -8,7 +8,7 @@ import (
 )
 
 // TestPermissionsEqualKafkas sends every request from clients that have a single permission. It compares
-// the responses with the recorded responses of Apache Kafka 4.3.1.
+// the responses with the recorded responses of Apache Kafka 4.4.0.
 //
 // This test covers the classes of these vulnerabilities of Kafka:
 //   - CVE-2026-41115: ConsumerGroupDescribe needs another permission than documented.
@@ -20,17 +20,17 @@ func TestPermissionsEqualKafkas(t *testing.T) {
 }
 
 // TestLoginsEqualKafkas compares the responses to login requests with the recorded responses of Apache
-// Kafka 4.3.1.
+// Kafka 4.4.0.
 //
 // This test covers the class of Kafka's CVE-2024-56128: SCRAM does not check the server's nonce.
 func TestLoginsEqualKafkas(t *testing.T) { compareWith(t, "testdata/logins", AskLogins) }
 
 // TestAccessTokensEqualKafkas compares the responses to access tokens with the recorded responses of Apache
-// Kafka 4.3.1.
+// Kafka 4.4.0.
 func TestAccessTokensEqualKafkas(t *testing.T) { compareWith(t, "testdata/tokens", AskTokens) }
 
 // TestDelegationTokensAreKafkas compares who may create, renew, end and list delegation tokens with the
-// recorded responses of Apache Kafka 4.3.1.
+// recorded responses of Apache Kafka 4.4.0.
 func TestDelegationTokensAreKafkas(t *testing.T) {
 	compareWith(t, "testdata/delegation", AskDelegationTokens)
 }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+
+	"github.com/gregorbroker/gregor/tests/rig/apache"
 )
 
 // leftOutGroups says why groups of Apache Kafka's tests do not run with gregor. A test belongs to the first
@@ -48,7 +50,7 @@ func LeftOut(skip string) string {
 	}
 	var b strings.Builder
 	b.WriteString("\n## Tests of Apache Kafka that are left out\n\n" +
-		"`make conformance` runs Apache Kafka's own integration tests with gregor. It leaves out the following ones;\n" +
+		"`make conformance` runs the integration tests of Apache Kafka " + apache.Version + " with gregor. It leaves out the following ones;\n" +
 		"`tests/conformance/skip.txt` has the names of the methods.\n" +
 		"Two other tests name Java classes for the server and run with replacements: ShareConsumerRackAwareTest with gregor's assignor `rack`,\n" +
 		"and GroupAuthorizerIntegrationTest with logins instead of its principal builder.\n")

@@ -149,7 +149,7 @@ func WriteFrames(path string, frames []Frame, keep func(key int16) bool) error {
 		}
 	}
 	sort.Strings(out)
-	return os.WriteFile(path, []byte("# Exchanges with Apache Kafka 4.3.1, without size prefixes: key, version, request, response. Recorded by tests/interop -record.\n"+strings.Join(out, "\n")+"\n"), 0o644)
+	return os.WriteFile(path, []byte("# Exchanges with Apache Kafka 4.4.0, without size prefixes: key, version, request, response. Recorded by tests/interop -record.\n"+strings.Join(out, "\n")+"\n"), 0o644)
 }
 
 func keptFrames(path string, keep func(key int16) bool) (out []string, err error) {

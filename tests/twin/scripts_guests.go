@@ -215,7 +215,8 @@ func guestGroupScripts(ask askOnce) []Script {
 			req := kmsg.NewPtrTxnOffsetCommitRequest()
 			req.TransactionalID, req.Group, req.ProducerID, req.Generation = "seen", "seen", 99, -1
 			for _, topic := range []string{"seen", "hidden"} {
-				req.Topics = append(req.Topics, kmsg.TxnOffsetCommitRequestTopic{Topic: topic, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{LeaderEpoch: -1}}})
+				req.Topics = append(req.Topics, kmsg.TxnOffsetCommitRequestTopic{Topic: topic, TopicID: r.ID(topic),
+					Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{LeaderEpoch: -1}}})
 			}
 			return req
 		}),

@@ -143,7 +143,7 @@ func shareEpochScripts() []Script {
 		{Key: 84, Name: "leader epochs", Run: func(r *Run) {
 			k := r.ShareKey("t")
 			r.Do(shareInitialize(k, 1, 10))
-			for _, epoch := range []int32{3, 3, 2, 5, -1, 4} {
+			for _, epoch := range []int32{3, 3, 2, 5, 4} {
 				r.Send(shareRead(k, epoch))
 			}
 			r.Send(shareSummary(k))
@@ -157,11 +157,18 @@ func shareEpochScripts() []Script {
 			k := r.ShareKey("t")
 			r.Do(shareInitialize(k, 2, 10))
 			r.Do(shareRead(k, 5))
-			for i, e := range [][2]int32{{2, 4}, {1, 5}, {1, 4}, {2, 5}, {3, 5}, {2, 6}, {-1, -1}} {
+			for i, e := range [][2]int32{{2, 4}, {1, 5}, {1, 4}, {2, 5}, {3, 5}, {2, 6}} {
 				r.Send(shareWrite(k, e[0], e[1], -1, shareBatch{20 + int64(i), 20 + int64(i), 0, int64(i) + 1}))
 			}
-			r.Send(shareRead(k, -1))
+			r.Send(shareRead(k, 6))
 			r.Send(shareSummary(k))
+		}},
+		{Key: 85, Name: "no epoch", Run: func(r *Run) {
+			k := r.ShareKey("t")
+			r.Do(shareInitialize(k, 2, 10))
+			r.Send(shareRead(k, -1))
+			r.Send(shareWrite(k, 2, -1, -1, shareBatch{20, 20, 0, 1}))
+			r.Send(shareWrite(k, -1, 1, -1, shareBatch{21, 21, 0, 1}))
 		}},
 	}
 }

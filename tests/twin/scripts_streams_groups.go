@@ -139,8 +139,8 @@ func streamsOffsetScripts() []Script {
 		})}, Script{Key: 28, Name: "streams: " + c.name, From: 4, Run: c.with(func(r *Run, g string) {
 			p := r.Transactional("x")
 			r.Do(inVersion(3, addOffsets(p, g)))
-			q := txnOffsets(p, g, c.topic)
-			q.MemberID, q.Generation, q.Topics[0].TopicID, q.Topics[0].Partitions[0].Partition = c.member, c.epoch, r.ID(c.topic), c.partition
+			q := r.txnOffsets(p, g, c.topic)
+			q.MemberID, q.Generation, q.Topics[0].Partitions[0].Partition = c.member, c.epoch, c.partition
 			r.Send(q)
 		})}, Script{Key: 9, Name: "streams: " + c.name, From: 9, To: 9, Run: c.with(func(r *Run, g string) {
 			q := r.fetchOffsets(g, c.topic, c.topic)

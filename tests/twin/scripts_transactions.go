@@ -113,11 +113,11 @@ func endTxn(p txnProducer, commit bool) *kmsg.EndTxnRequest {
 	return req
 }
 
-func txnOffsets(p txnProducer, group, topic string) *kmsg.TxnOffsetCommitRequest {
+func (r *Run) txnOffsets(p txnProducer, group, topic string) *kmsg.TxnOffsetCommitRequest {
 	req := kmsg.NewPtrTxnOffsetCommitRequest()
 	req.TransactionalID, req.ProducerID, req.ProducerEpoch, req.Group, req.Generation = p.ID, p.PID, p.Epoch, group, -1
 	t := kmsg.NewTxnOffsetCommitRequestTopic()
-	t.Topic = topic
+	t.Topic, t.TopicID = topic, r.ID(strings.TrimPrefix(topic, r.Name("")))
 	part := kmsg.NewTxnOffsetCommitRequestTopicPartition()
 	part.Offset, part.LeaderEpoch, part.Metadata = 7, -1, kmsg.StringPtr("note")
 	t.Partitions = append(t.Partitions, part)
@@ -247,7 +247,7 @@ func refusedProducerScripts() (scripts []Script) {
 		{24, func(r *Run, p txnProducer, t string) { r.Send(addPartitions(p, false, t)) }},
 		{25, func(r *Run, p txnProducer, _ string) { r.Send(addOffsets(p, r.Name("g"))) }},
 		{26, func(r *Run, p txnProducer, _ string) { r.Send(endTxn(p, true)) }},
-		{28, func(r *Run, p txnProducer, t string) { r.Send(txnOffsets(p, r.Name("g"), t)) }},
+		{28, func(r *Run, p txnProducer, t string) { r.Send(r.txnOffsets(p, r.Name("g"), t)) }},
 	}
 	for _, q := range requests {
 		for _, s := range invalidProducers {
@@ -279,14 +279,16 @@ func txnOffsetScripts() (scripts []Script) {
 			add := addOffsets(p, g)
 			add.Version = 3
 			r.Do(add)
-			req := txnOffsets(p, g, t)
+			req := r.txnOffsets(p, g, t)
 			change(r, req)
 			r.Send(req)
 		})})
 	}
 	commit("offsets are part of the transaction", func(*Run, *request) {})
 	commit("empty group id", func(_ *Run, q *request) { q.Group = "" })
-	commit("unknown topic", func(r *Run, q *request) { q.Topics[0].Topic = r.Name("none") })
+	commit("unknown topic", func(r *Run, q *request) {
+		q.Topics[0].Topic, q.Topics[0].TopicID = r.Name("none"), [16]byte{9}
+	})
 	commit("no topics", func(_ *Run, q *request) { q.Topics = nil })
 	commit("metadata too large", func(_ *Run, q *request) {
 		q.Topics[0].Partitions[0].Metadata = kmsg.StringPtr(strings.Repeat("x", 5000))

@@ -15,7 +15,7 @@ func TestMain(m *testing.M) {
 }
 
 // TestGregorAnswersAsKafkaDid compares the responses of gregor with the recorded responses of Apache
-// Kafka 4.3.1. To run the scripts of one key: -run 'TestGregorAnswersAsKafkaDid/Produce'.
+// Kafka 4.4.0. To run the scripts of one key: -run 'TestGregorAnswersAsKafkaDid/Produce'.
 func TestGregorAnswersAsKafkaDid(t *testing.T) {
 	want, err := Read("testdata")
 	if err != nil {
