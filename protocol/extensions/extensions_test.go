@@ -185,7 +185,8 @@ var payloads = []payload{
 		map[ids.NodeID]int64{2: 300}, &Members{[]ids.NodeID{7}, []ids.NodeID{8}, []ids.NodeID{9}},
 		[]fair.TableStats{{Table: "t", Entries: 1, Bytes: 2, Limit: 3, Refusals: 4, Creator: &fair.Owner{User: "u"}, LastRefused: &fair.Owner{Client: "c"}}},
 		&fair.Owner{Address: netip.IPv6Loopback()}, map[ids.NodeID]int64{3: 400}, &Probes{},
-		[]RefusedClients{{"r", "L", "p", "c", true, 1, []string{"a"}, UsageKey{User: "u"}, "e"}}, []UsageKey{{ClientID: "c"}}, []UsageKey{{ClientID: "n"}}}}},
+		[]RefusedClients{{"r", "L", "p", "c", true, 1, []string{"a"}, UsageKey{User: "u"}, "e"}}, []UsageKey{{ClientID: "c"}}, []UsageKey{{ClientID: "n"}},
+		[]string{"u"}, map[string]int64{"L": 5}}}},
 		`{"peer":{"node":1,"denied":"u"},"reports":[{"node":1,"broker":true,"controller":true,"knowsLeader":true,"hidesTopics":true,`+
 			`"settings":{"k":"v"},"listeners":{"L":"SSL"},"certificateEnds":{"L":2},`+
 			`"overrides":[{"fileKey":"a","fileValue":"b","key":"c","value":"d","ofNode":true}],`+
@@ -196,7 +197,8 @@ var payloads = []payload{
 			`"clientState":[{"table":"t","entries":1,"bytes":2,"limit":3,"refusals":4,"creator":{"user":"u"},"lastRefused":{"clientId":"c"}}],`+
 			`"stalledReader":{"address":"::1"},"writeDelays":{"3":400},"probes":[{},{},{},{}],`+
 			`"refused":[{"reason":"r","listener":"L","problem":"p","cure":"c","harmful":true,"count":1,"addresses":["a"],`+
-			`"client":{"user":"u"},"error":"e"}],"oldLogins":[{"clientId":"c"}],"newLogins":[{"clientId":"n"}]}],"forbidden":true}`),
+			`"client":{"user":"u"},"error":"e"}],"oldLogins":[{"clientId":"c"}],"newLogins":[{"clientId":"n"}],`+
+			`"unenforced":["u"],"revocationsDue":{"L":5}}],"forbidden":true}`),
 	pin(servicesTag, 1000085, Services{true, "http://:1", true, &RegistryHealth{"a", "b", 1, 2, 3}, nil, nil, nil, false, nil},
 		`{"switched":true,"registry":"http://:1","readOnly":true,"health":{"unreadable":"a","unwritable":"b","skipped":1,"firstSkipped":2,"lostId":3}}`),
 }
