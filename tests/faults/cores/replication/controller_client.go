@@ -67,7 +67,11 @@ func (c *controllerClient) try(ctx context.Context, req kmsg.Request) (kmsg.Resp
 	}
 	s.sendLater(held, id, to.Leader, func() {
 		c.newest = max(c.newest, connection)
-		if isLate := s.now-sentAt > maxTransit || connection < c.newest; isLate {
+		isLate := s.now-sentAt > maxTransit || connection < c.newest
+		if _, registers := req.(*kmsg.BrokerRegistrationRequest); registers && !isLate {
+			isLate = !s.registrations.advance(id, sentAt)
+		}
+		if isLate {
 			reply(nil, kerr.NotController)
 			return
 		}
@@ -78,6 +82,15 @@ func (c *controllerClient) try(ctx context.Context, req kmsg.Request) (kmsg.Resp
 		c.drop(connection)
 	}
 	return resp, err
+}
+
+// registrationTimes maps each broker to the time at which the newest of its delivered registrations was sent.
+type registrationTimes map[ids.NodeID]int64
+
+// advance returns false for a registration that another process of the broker has overtaken.
+func (r registrationTimes) advance(id ids.NodeID, sentAt int64) bool {
+	r[id] = max(r[id], sentAt)
+	return r[id] == sentAt
 }
 
 // knownController returns the controller to which a broker sends its requests, or NoNode.

@@ -77,6 +77,8 @@ type simulation struct {
 	recovering   bool  // the second phase has begun
 	idle         bool  // producers send no new batches
 	clockShift   int64 // ms by which the clocks of the brokers were set forward
+
+	registrations registrationTimes
 }
 
 // faultTime is the length of the first phase in ms.
@@ -85,6 +87,7 @@ const faultTime = 60_000
 // Run runs one seed. The error names the violated invariant and the time.
 func Run(cfg Config) (res Result, err error) {
 	s := &simulation{cfg: cfg, rnd: rand.New(rand.NewPCG(cfg.Seed, 0x7265706c)), links: map[[2]ids.NodeID]*link{}, created: map[ids.TopicID]int{}}
+	s.registrations = registrationTimes{}
 	s.checker = newChecker(s)
 	defer s.recoverViolation(&res, &err)
 	defer s.killAll()
