@@ -24,10 +24,20 @@ func ParseRequiredClaim(text string) (name string, values []string, err error) {
 type claimList struct{}
 
 func (claimList) check(name string, value any) error {
+	previous := ""
 	for _, text := range value.([]string) {
-		if _, _, err := ParseRequiredClaim(text); err != nil {
+		claim, _, err := ParseRequiredClaim(text)
+		if err != nil {
 			return plainly(name, name+": "+err.Error())
 		}
+		// The commas of a distinguished name, such as an LDAP group, would make claims that no token has.
+		if strings.Count(previous, "=") > 1 && slices.Contains(nameAttributes, strings.ToUpper(claim)) {
+			return plainly(name, fmt.Sprintf("%s: a value cannot contain a comma, so %q would be another claim: "+
+				"let the provider send a short name instead of the distinguished name", name, text))
+		}
+		previous = text
 	}
 	return nil
 }
+
+var nameAttributes = []string{"CN", "OU", "O", "DC", "L", "ST", "C"}

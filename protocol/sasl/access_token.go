@@ -1,10 +1,10 @@
 package sasl
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -66,10 +66,8 @@ func (r *TokenRules) Validate(token string, now int64) (Identity, error) {
 	if err := checkScopes(claims[r.ScopeClaim]); err != nil {
 		return Identity{}, fmt.Errorf("claim %s: %w", r.ScopeClaim, err)
 	}
-	for _, required := range r.Required {
-		if !r.hasClaim(claims, required) {
-			return Identity{}, fmt.Errorf("claim %s is missing, or lacks the required value", required.Name)
-		}
+	if err := r.checkRequired(payload); err != nil {
+		return Identity{}, err
 	}
 	name, _ := claims[r.SubjectClaim].(string)
 	if name = strings.TrimSpace(name); name == "" {
@@ -84,6 +82,25 @@ func (r *TokenRules) Validate(token string, now int64) (Identity, error) {
 	return Identity{Principal: who, Expires: expires}, nil
 }
 
+// checkRequired decodes the claims with exact numbers, because a rounded id may equal that of another tenant.
+func (r *TokenRules) checkRequired(payload []byte) error {
+	if len(r.Required) == 0 {
+		return nil
+	}
+	var claims map[string]any
+	decoder := json.NewDecoder(bytes.NewReader(payload))
+	decoder.UseNumber()
+	if err := decoder.Decode(&claims); err != nil {
+		return err
+	}
+	for _, required := range r.Required {
+		if !r.hasClaim(claims, required) {
+			return fmt.Errorf("claim %s is missing, or lacks the required value", required.Name)
+		}
+	}
+	return nil
+}
+
 func (r *TokenRules) hasClaim(claims map[string]any, required RequiredClaim) bool {
 	isRequired := func(value string) bool { return slices.Contains(required.Values, value) }
 	isRequiredScalar := func(claim any) bool {
@@ -92,14 +109,15 @@ func (r *TokenRules) hasClaim(claims map[string]any, required RequiredClaim) boo
 			return isRequired(c)
 		case bool:
 			return isRequired(strconv.FormatBool(c))
-		case float64:
-			isExact := math.Abs(c) < 1<<53 // larger numbers were rounded, and may equal another tenant's id
-			return isExact && isRequired(strconv.FormatFloat(c, 'f', -1, 64))
+		case json.Number:
+			return isRequired(c.String())
 		}
 		return false
 	}
 	claim := nestedClaim(claims, required.Name)
-	if scopes, isText := claim.(string); isText && required.Name == r.ScopeClaim { // RFC 8693, 4.2
+	// Spaces separate the scopes (RFC 8693, 4.2). Entra ID calls the claim scp.
+	hasScopes := required.Name == r.ScopeClaim || required.Name == "scope" || required.Name == "scp"
+	if scopes, isText := claim.(string); isText && hasScopes {
 		return slices.ContainsFunc(strings.Fields(scopes), isRequired)
 	}
 	list, _ := claim.([]any)

@@ -139,11 +139,12 @@ func TestRequiredClaims(t *testing.T) {
 	key := newKey(t)
 	token := sign(t, key, jose.ES256, "", map[string]any{"sub": "alice", "iat": 0, "exp": tokenTime/1000 + 60,
 		"tenant": "ours too", "scope": "read write", "verified": true, "level": 3, "id": 9007199254740993,
-		"realm": map[string]any{"roles": []string{"reader", "writer"}}})
+		"scp": "receive send", "realm": map[string]any{"roles": []string{"reader", "writer"}}})
 	for text, want := range map[string]bool{
 		"tenant=ours too": true, "tenant=theirs|ours too": true, "tenant=ours": false, "absent=x": false,
 		"scope=write": true, "scope=writ": false, "verified=true": true, "verified=false": false,
-		"level=3": true, "level=4": false, "id=9007199254740992": false,
+		"level=3": true, "level=4": false, "id=9007199254740992": false, "id=9007199254740993": true,
+		"scp=send": true, "scp=sen": false,
 		"realm.roles=writer": true, "realm.roles=admin": false, "realm=roles": false,
 		"level=3,verified=true": true, "level=3,verified=false": false,
 	} {
