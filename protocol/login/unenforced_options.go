@@ -59,7 +59,7 @@ func (s scope) fixFor(option string, options map[string]string) string {
 	case "oauth.valid.issuer.uri":
 		return s.unlessEqual(prop.SASLOauthbearerExpectedIssuer, value)
 	case "oauth.username.claim":
-		return s.unlessEqual(prop.SASLOauthbearerSubClaimName, value)
+		return s.fixForNameClaim(value)
 	case "oauth.check.audience":
 		audiences := s.values.List(specific(s, prop.SASLOauthbearerExpectedAudience))
 		return unless(!isOn || len(audiences) > 0,
@@ -93,6 +93,21 @@ func (s scope) unlessEqual(key prop.String, value string) string {
 		return ""
 	}
 	return fmt.Sprintf("set %s to its value", specific(s, key))
+}
+
+// fixForNameClaim reads Strimzi's notation, in which ['a.b'] is one claim, and [a].[b] is a claim in an object.
+func (s scope) fixForNameClaim(path string) string {
+	key := specific(s, prop.SASLOauthbearerSubClaimName)
+	switch {
+	case !strings.HasPrefix(path, "["):
+		return s.unlessEqual(prop.SASLOauthbearerSubClaimName, path)
+	case strings.Count(path, "[") > 1:
+		return fmt.Sprintf("gregor reads no name from a nested claim; let the provider copy it to the top level, "+
+			"set %s to that claim, and then remove the option", key)
+	case s.values.String(key) != strings.Trim(path, "[]'\" "):
+		return fmt.Sprintf("set %s to its value without the brackets and quotes", key)
+	}
+	return ""
 }
 
 // harmlessOptions are applied by gregor, concern only the node's own login, or can only admit more clients.

@@ -72,6 +72,8 @@ func TestEachUnenforcedRestrictionNamesItsReplacement(t *testing.T) {
 			"revoke such certificates"},
 		{oauthEntry + `oauth.custom.claim.check="@.tenant == 'secret'";`, "gregor.oauthbearer.required.claims"},
 		{oauthEntry + `oauth.username.claim="secret";`, "set sasl.oauthbearer.sub.claim.name"},
+		{oauthEntry + `oauth.username.claim="['secret.name']";`, "without the brackets"},
+		{oauthEntry + `oauth.username.claim="[secret].[name]";`, "nested claim"},
 		{oauthEntry + `oauth.valid.issuer.uri="secret";`, "set sasl.oauthbearer.expected.issuer"},
 		{oauthEntry + `oauth.check.audience="true";`, "set sasl.oauthbearer.expected.audience"},
 		{oauthEntry + `oauth.introspection.endpoint.uri="secret";`, "connections.max.reauth.ms"},
@@ -115,6 +117,7 @@ func TestCommonConfigurationsHaveNothingUnenforced(t *testing.T) {
 			"\nsasl.oauthbearer.expected.issuer=i\nsasl.oauthbearer.sub.claim.name=name",
 		"stored:listener.name.plaintext.connections.max.reauth.ms=1000\n" +
 			"stored:listener.name.gone.sasl.oauthbearer.scope=a",
+		oauthEntry + `oauth.username.claim="['user.name']";` + "\nsasl.oauthbearer.sub.claim.name=user.name",
 		"metric.reporters=io.example.Mine\nlistener.name.gone.principal.builder.class=io.example.Mine",
 	} {
 		if got := unenforcedWith(t, text); got != "" {
