@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -35,6 +36,7 @@ type certificates struct {
 	readLogins    func()              // runs whenever the files are checked
 	wake          chan struct{}       // has an element if the files must be read again
 	reloading     bubble.Mutex        // held while files are read; only reload() waits for it
+	listProblems  map[string][]string // the logged lines about each listener's revocation lists; guarded by reloading
 
 	mu        sync.Mutex // guards the fields below
 	listeners []*tlsconfig.Listener
@@ -142,8 +144,9 @@ func (c *certificates) reload() {
 	defer c.reloading.Unlock()
 	listeners, v := c.present()
 	for _, l := range listeners {
-		changed, err := l.Reload(v)
-		if c.recordResult(l.Name, err) {
+		listErr := c.reloadRevocations(l, v)
+		changed, err := l.ReloadStores(v)
+		if c.recordResult(l.Name, errors.Join(listErr, err)) && err != nil {
 			c.log.Error("Cannot use the new certificates; the present ones remain in use until they expire", zap.Error(err), zap.Time("expire", l.Expires()))
 		}
 		if changed && err != nil {
@@ -156,6 +159,30 @@ func (c *certificates) reload() {
 		}
 	}
 	c.readLogins()
+}
+
+// reloadRevocations reads a listener's revocation lists again. It logs each problem once, also if only the time has
+// caused it.
+func (c *certificates) reloadRevocations(l *tlsconfig.Listener, v *configs.Values) error {
+	changed, err := l.ReloadRevocations(v)
+	if changed {
+		c.log.Info("New revocation lists are in use", zap.String("listener", l.Name))
+	}
+	problems := l.RevocationWarnings(time.Now())
+	if err != nil {
+		problems = append(problems,
+			"Cannot use the new revocation lists; the present ones remain in use until they expire: "+err.Error())
+	}
+	for _, line := range problems {
+		if !slices.Contains(c.listProblems[l.Name], line) {
+			c.log.Error(line)
+		}
+	}
+	if c.listProblems == nil {
+		c.listProblems = map[string][]string{}
+	}
+	c.listProblems[l.Name] = problems
+	return err
 }
 
 // recordResult stores the result of a listener's reload, and reports whether it is a new error.
@@ -183,6 +210,14 @@ func (c *certificates) warnings() (out []string) {
 	listeners, _ := c.present()
 	for _, l := range listeners {
 		out = append(out, l.Warnings()...)
+	}
+	return append(out, c.revocationWarnings()...)
+}
+
+func (c *certificates) revocationWarnings() (out []string) {
+	listeners, _ := c.present()
+	for _, l := range listeners {
+		out = append(out, l.RevocationWarnings(time.Now())...)
 	}
 	return out
 }

@@ -26,17 +26,17 @@ import (
 // empty file privatefile.RestrictionsEnforced.
 
 // CheckRestrictions returns the error with which Start would refuse the restrictions of a configuration, and those
-// that Start would only log. It changes no file.
+// that Start would only log. The warnings also name expired revocation lists. It changes no file.
 func CheckRestrictions(o Options) (warnings []string, _ error) {
 	o = o.withDefaults()
 	var waived []string
 	if certs, _, err := loadCertificates(o.Config, o.FS, o.Log.Logger); err == nil { // CheckSecurity reports the error
-		waived = certs.waivedRules()
+		waived, warnings = certs.waivedRules(), certs.revocationWarnings()
 	}
 	if err := refuseUnenforced(o.Config, o.FS, waived); err != nil {
-		return nil, err
+		return warnings, err
 	}
-	return append(unenforcedWithStored(o.Config, o.FS), waived...), nil
+	return slices.Concat(warnings, unenforcedWithStored(o.Config, o.FS), waived), nil
 }
 
 // refuseUnenforced is the check of Start. waived are the lines of certificates.waivedRules.

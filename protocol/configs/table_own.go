@@ -28,7 +28,7 @@ var ownKeys = []row{
 	{"gregor.ssl.kernel.enable", Boolean, "false", nil, Low, ReadOnly, acts | internal,
 		"If true, Linux encrypts the records for consumers and followers with TLS 1.3 (kernel TLS), so that they are sent without a copy; needs the kernel module tls."},
 	{"gregor.ssl.crl.location", String, null, nil, Medium, PerBroker, acts | internal,
-		"File with certificate revocation lists in PEM, or one in DER. If it is set, each certificate of a peer needs a current list of its issuer. It is reloaded like the trust store."},
+		"File with certificate revocation lists in PEM or DER. If it is set, each certificate of a peer needs a current list of its issuer. It is reloaded like the trust store."},
 	{"gregor.oauthbearer.required.claims", List, "", claimList{}, Medium, ReadOnly, acts | internal,
 		"Claims that an access token must all have, such as tenant=ours,realm_access.roles=reader|writer. A claim that is a list must contain one of the values."},
 	{"gregor.audit.log.failure", String, "refuse", oneOf("refuse", "count"), Low, ReadOnly, acts | internal,

@@ -83,7 +83,7 @@ func Load(v *configs.Values, o Options) (*Listener, error) {
 		return nil, l.describe(err)
 	}
 	l.current.Store(g)
-	if _, err := l.reloadRevocations(v); err != nil {
+	if _, err := l.ReloadRevocations(v); err != nil {
 		return nil, err
 	}
 	return l, nil
@@ -108,9 +108,6 @@ func (l *Listener) Warnings() (out []string) {
 	}
 	if err := g.checkHost(l.Host); err != nil {
 		out = append(out, l.describe(err).Error())
-	}
-	if err := l.checkOwnRevocation(g); err != nil {
-		out = append(out, l.describe(fmt.Errorf("nodes cannot connect to each other: %w", err)).Error())
 	}
 	return out
 }

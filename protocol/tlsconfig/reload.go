@@ -19,12 +19,13 @@ import (
 //
 // New revocation lists are used independently of the stores.
 func (l *Listener) Reload(v *configs.Values) (changed bool, err error) {
-	hasNewLists, listErr := l.reloadRevocations(v)
-	hasNewStores, storeErr := l.reloadStores(v)
+	hasNewLists, listErr := l.ReloadRevocations(v)
+	hasNewStores, storeErr := l.ReloadStores(v)
 	return hasNewLists || hasNewStores, errors.Join(listErr, storeErr)
 }
 
-func (l *Listener) reloadStores(v *configs.Values) (changed bool, err error) {
+// ReloadStores is Reload without the revocation lists.
+func (l *Listener) ReloadStores(v *configs.Values) (changed bool, err error) {
 	s, err := l.read(v)
 	if err != nil {
 		return false, l.describe(err)

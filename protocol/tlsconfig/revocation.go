@@ -7,10 +7,12 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/gregorbroker/gregor/internal/textfile"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 )
@@ -63,20 +65,15 @@ func readRevocations(v *configs.Values, present *revocations) (*revocations, err
 	}
 	r, err := parseRevocations(content)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %s: %w: write complete revocation lists in PEM, or one in DER", key, path, err)
+		return nil, fmt.Errorf("%s: %s: %w: write complete lists, all in PEM or all in DER", key, path, err)
 	}
 	return r, nil
 }
 
 func parseRevocations(content []byte) (*revocations, error) {
-	var encoded [][]byte
-	for block, rest := pem.Decode(content); block != nil; block, rest = pem.Decode(rest) {
-		encoded = append(encoded, block.Bytes)
-	}
-	if len(encoded) == 0 {
-		encoded = [][]byte{content}
-	} else if len(encoded) != bytes.Count(content, []byte("-----BEGIN")) { // pem.Decode skips invalid blocks
-		return nil, errors.New("a list is incomplete")
+	encoded, err := splitLists(content)
+	if err != nil {
+		return nil, err
 	}
 	r := &revocations{content: content}
 	for i, der := range encoded {
@@ -87,6 +84,58 @@ func parseRevocations(content []byte) (*revocations, error) {
 		r.lists = append(r.lists, list)
 	}
 	return r, nil
+}
+
+var errIncompleteList = errors.New("a list is incomplete")
+
+// splitLists returns the lists of a file in DER. It skips no part of a list, because that part may revoke certificates.
+func splitLists(content []byte) (encoded [][]byte, err error) {
+	text, err := io.ReadAll(textfile.NewReader(bytes.NewReader(content)))
+	switch {
+	case err != nil:
+	case bytes.IndexByte(text, asn1.TagOID) >= 0: // each list in DER has this byte, and no text does
+		encoded, err = splitDER(content)
+	default:
+		encoded, err = splitPEM(text)
+	}
+	if err == nil && len(encoded) == 0 {
+		err = errors.New("the file has no revocation list")
+	}
+	return encoded, err
+}
+
+const pemBegin = "-----BEGIN"
+
+// splitPEM accepts what cat makes of several files: byte order marks, missing line ends, and the CAs' certificates.
+// The regular expression of pemBlocks would take seconds for a large list.
+func splitPEM(text []byte) (encoded [][]byte, err error) {
+	text = bytes.ReplaceAll(text, []byte("\ufeff"), nil)
+	text = bytes.ReplaceAll(text, []byte(pemBegin), []byte("\n"+pemBegin))
+	blocks := 0
+	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
+		if blocks++; block.Type != "CERTIFICATE" {
+			encoded = append(encoded, block.Bytes)
+		}
+	}
+	lastLine := text[bytes.LastIndexByte(text, '\n')+1:]
+	endsInHeader := len(lastLine) > 0 && bytes.HasPrefix([]byte(pemBegin), lastLine)
+	// pem.Decode skips invalid blocks.
+	hasInvalid := blocks != bytes.Count(text, []byte(pemBegin)) || blocks != bytes.Count(text, []byte("-----END"))
+	if endsInHeader || hasInvalid {
+		return nil, errIncompleteList
+	}
+	return encoded, nil
+}
+
+func splitDER(rest []byte) (encoded [][]byte, err error) {
+	for len(bytes.TrimSpace(rest)) > 0 {
+		var list asn1.RawValue
+		if rest, err = asn1.Unmarshal(rest, &list); err != nil || list.Tag != asn1.TagSequence {
+			return nil, errIncompleteList
+		}
+		encoded = append(encoded, list.FullBytes)
+	}
+	return encoded, nil
 }
 
 func parseRevocationList(der []byte) (*revocationList, error) {
@@ -209,6 +258,24 @@ func (l *Listener) RevocationsDue(now time.Time) (at time.Time) {
 	return at
 }
 
+// RevocationWarnings returns a line for each reason why the lists reject certificates that they should accept, or
+// soon will.
+func (l *Listener) RevocationWarnings(now time.Time) (out []string) {
+	if at := l.RevocationsDue(now); !at.IsZero() {
+		verb := "expires"
+		if at.Before(now) {
+			verb = "has expired"
+		}
+		out = append(out, l.describe(fmt.Errorf("a revocation list %s at %s: replace the file of %s; without a "+
+			"current list, all certificates of its CA are rejected",
+			verb, at.UTC().Format(time.RFC3339), prop.GregorSSLCRLLocation)).Error())
+	}
+	if err := l.checkOwnRevocation(l.current.Load()); err != nil {
+		out = append(out, l.describe(fmt.Errorf("nodes cannot connect to each other: %w", err)).Error())
+	}
+	return out
+}
+
 func (l *revocationList) hasScopeOf(other *revocationList) bool {
 	return bytes.Equal(extensionOf(l.Extensions, oidIssuingPoint).Value,
 		extensionOf(other.Extensions, oidIssuingPoint).Value)
@@ -223,9 +290,10 @@ func (g *generation) withRevocations(r *revocations) *generation {
 	return &next
 }
 
-// reloadRevocations uses new lists whatever the state of the stores is, and even if they revoke the node's own
-// certificate. Otherwise the other revoked certificates would still be accepted.
-func (l *Listener) reloadRevocations(v *configs.Values) (changed bool, err error) {
+// ReloadRevocations uses new lists whatever the state of the stores is, and even if they revoke the node's own
+// certificate. Otherwise the other revoked certificates would still be accepted. After an error the present lists
+// remain. Calls must not be concurrent with each other or with Reload.
+func (l *Listener) ReloadRevocations(v *configs.Values) (changed bool, err error) {
 	now := l.current.Load()
 	r, err := readRevocations(v.Listener(l.Name), now.revocations)
 	if err != nil {

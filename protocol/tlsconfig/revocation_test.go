@@ -96,6 +96,9 @@ func TestEachCertificateNeedsACurrentListThatLacksIt(t *testing.T) {
 		if isDue := !l.RevocationsDue(time.Now()).IsZero(); isDue != (name == "expired") {
 			t.Errorf("%s: a list is due: %v", name, isDue)
 		}
+		if got := strings.Join(l.RevocationWarnings(time.Now()), ""); (name == "expired") != (got != "") {
+			t.Errorf("%s: warnings: %q", name, got)
+		}
 	}
 }
 
@@ -104,9 +107,11 @@ func TestReloadOfRevocationLists(t *testing.T) {
 	ofRoot, valid := listOf(c.root, c.rootKey), listOf(c.ca, c.caKey)
 	l := value(Load(valuesWithLists(t, c, ofRoot+valid), Options{Name: "SSL", InterBroker: true}))
 	// The list revokes the node's own certificate, and the stores cannot be used.
-	changed, err := l.Reload(valuesWithLists(t, c, ofRoot+listOf(c.ca, c.caKey, revoking(c.leaf)), "ssl.keystore.key"))
-	if !changed || err == nil || !strings.Contains(strings.Join(l.Warnings(), ""), "nodes cannot connect") {
-		t.Errorf("changed: %v, %v, %q", changed, err, l.Warnings())
+	revoked := valuesWithLists(t, c, ofRoot+listOf(c.ca, c.caKey, revoking(c.leaf)), "ssl.keystore.key")
+	changed, err := l.Reload(revoked)
+	warnings := strings.Join(l.RevocationWarnings(time.Now()), "")
+	if !changed || err == nil || !strings.Contains(warnings, "nodes cannot connect") {
+		t.Errorf("changed: %v, %v, %q", changed, err, warnings)
 	}
 	delta := listOf(c.ca, c.caKey, critically(asn1.ObjectIdentifier{2, 5, 29, 27}, 1))
 	for _, invalid := range []string{"", "text", ofRoot + valid[:len(valid)/2], ofRoot + delta, inPEM(c.root)} {
@@ -117,6 +122,37 @@ func TestReloadOfRevocationLists(t *testing.T) {
 	}
 	if err := l.Server().VerifyConnection(tls.ConnectionState{PeerCertificates: c.sent}); !hasError(err, "is revoked") {
 		t.Errorf("after the invalid files: %v", err)
+	}
+}
+
+func TestRevocationListsAsPeopleSaveThem(t *testing.T) {
+	c := generate(func(*draft) {})
+	first, second := listOf(c.root, c.rootKey), listOf(c.ca, c.caKey, revoking(c.leaf))
+	inDER := func(list string) string { return string(pemBlocks(list, "CRL")[0].Bytes) }
+	inUTF16 := "\xff\xfe" + strings.Join(strings.Split(first+second, ""), "\x00") + "\x00"
+	for name, test := range map[string]struct{ file, want string }{
+		"CRLF":               {strings.ReplaceAll(first+second, "\n", "\r\n"), "is revoked"},
+		"byte order marks":   {"\ufeff" + strings.TrimSpace(first) + "\ufeff" + second, "is revoked"},
+		"UTF-16":             {inUTF16, "is revoked"},
+		"text":               {"0 days old\n" + first + "Issuer: CA\n" + second + "end", "is revoked"},
+		"no line ends":       {strings.TrimSpace(first) + strings.TrimSpace(second), "is revoked"},
+		"with a certificate": {inPEM(c.root) + first + second, "is revoked"},
+		"DER":                {inDER(first) + inDER(second) + "\n", "is revoked"},
+		"DER, then PEM":      {inDER(first) + second, "incomplete"},
+		"PEM, then DER":      {first + inDER(second), "incomplete"},
+		"half of DER":        {inDER(first) + inDER(second)[:50], "incomplete"},
+		"half of a header":   {first + second[:8], "incomplete"},
+		"no header":          {first + second[30:], "incomplete"},
+		"empty":              {"", "has no revocation list"},
+		"web page":           {"<html>404</html>", "has no revocation list"},
+	} {
+		r, err := parseRevocations([]byte(test.file))
+		if err == nil {
+			err = r.check([]*cert{c.leaf, c.ca, c.root}, time.Now())
+		}
+		if !hasError(err, test.want) {
+			t.Errorf("%s: %v, want %q", name, err, test.want)
+		}
 	}
 }
 

@@ -151,10 +151,14 @@ func TestRevocationListIsReloadedAndExpires(t *testing.T) {
 		if !isAccepted(ann) {
 			t.Error("ann is rejected too")
 		}
+		rig.AwaitLine(t, srv.Server, "New revocation lists are in use")
+		rig.Must(t, os.Remove(lists))
+		rig.AwaitLine(t, srv.Server, "ERROR.*Cannot use the new revocation lists")
 		rig.Must(t, ca.WriteRevocationList(lists+".2", time.Second))
 		rig.Must(t, rig.SetBrokerConfigs(t, rig.AdminOf(t, srv.Server),
 			"listener.name.mutual.gregor.ssl.crl.location="+lists+".2"))
 		awaitFinding(t, srv.Server, "a revocation list of listener MUTUAL has expired", "[certificate-expires]")
+		rig.AwaitLine(t, srv.Server, "ERROR.*a revocation list has expired")
 		const key = "listener.name.mutual.ssl.trustmanager.algorithm"
 		if err := rig.SetBrokerConfigs(t, rig.AdminOf(t, srv.Server), key+"=Spiffe"); err == nil {
 			t.Error("a trust manager that would be ignored is accepted")
