@@ -93,6 +93,13 @@ func (c *Cache) Len() (sessions, partitions int) {
 	return len(c.sessions), c.partitions
 }
 
+// Evictions returns the number of sessions that had to make space for others since the start.
+func (c *Cache) Evictions() int64 {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	return c.evicted
+}
+
 // Request is the part of a fetch request that concerns sessions.
 type Request struct {
 	ID, Epoch  int32

@@ -28,15 +28,22 @@ func (e Environment) JavaProperties() map[string]string {
 	if dir, err := os.Getwd(); err == nil {
 		out["user.dir"] = dir
 	}
-	for _, variable := range javaOptionVariables {
-		for _, option := range javaOptions(e.Get(variable)) {
-			if property, ok := strings.CutPrefix(option, "-D"); ok {
-				name, value, _ := strings.Cut(property, "=")
-				out[name] = value
-			}
+	for _, option := range e.JavaOptions() {
+		if property, ok := strings.CutPrefix(option, "-D"); ok {
+			name, value, _ := strings.Cut(property, "=")
+			out[name] = value
 		}
 	}
 	return out
+}
+
+// JavaOptions returns the options that the virtual machine of Apache Kafka would have in this environment, in their
+// order. They may contain passwords.
+func (e Environment) JavaOptions() (options []string) {
+	for _, variable := range javaOptionVariables {
+		options = append(options, javaOptions(e.Get(variable))...)
+	}
+	return options
 }
 
 // javaOptions splits a text at the spaces outside of quotes, and removes the quotes. A quote without a partner remains.

@@ -46,9 +46,8 @@ type Conn struct {
 	in        input
 	out       output
 	header    frame.Header // header of the last request; only the reader uses it
-	// software is the name and version that the client has sent (KIP-511); only the
-	// reader uses it.
-	software [2]string
+	// software is the name and version that the client has sent (KIP-511); nil before.
+	software atomic.Pointer[[2]string]
 	// sentAfter is the earliest time at which the next request can have been sent, in ns since epoch; see Arrival.
 	sentAfter atomic.Int64
 	login     *login // nil on listeners without SASL

@@ -22,10 +22,15 @@ func (c *Conn) hold(call *Call, release func()) bool {
 // SetSoftware records the client's name and version from its ApiVersions request (KIP-511).
 // Only the goroutine of Handle may call it.
 func (c *Conn) SetSoftware(name, version string) {
-	c.software = [2]string{name, version}
+	c.software.Store(&[2]string{name, version})
 	c.Usage.SetSoftware(name + " " + version)
 }
 
 // Software returns the client's name and version, or empty strings if it has not sent them
 // on this connection. Only the goroutine of Handle may call it.
-func (c *Conn) Software() (name, version string) { return c.software[0], c.software[1] }
+func (c *Conn) Software() (name, version string) {
+	if s := c.software.Load(); s != nil {
+		return s[0], s[1]
+	}
+	return "", ""
+}

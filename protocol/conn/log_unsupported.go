@@ -26,12 +26,13 @@ type unsupportedError struct {
 }
 
 // describeClient adds the client to err if err is about an unsupported key or
-// version. Such errors occur only on the reader's goroutine, which owns c.software.
+// version.
 func (c *Conn) describeClient(h frame.Header, err error) error {
 	for _, e := range []error{frame.ErrUnsupportedVersion, frame.ErrUnsupportedKey, ErrNotServed} {
 		if errors.Is(err, e) {
 			c.Usage.SetClientID(h.ClientID) // the reader skips this for a header with an error
-			return refusal.Unsupported.Wrap(&unsupportedError{err, h, strings.TrimSpace(c.software[0] + " " + c.software[1])})
+			name, version := c.Software()
+			return refusal.Unsupported.Wrap(&unsupportedError{err, h, strings.TrimSpace(name + " " + version)})
 		}
 	}
 	return err

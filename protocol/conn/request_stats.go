@@ -49,14 +49,18 @@ func BucketEnd(i int) uint64 {
 // lastErrorCode is the largest error code that is counted.
 const lastErrorCode = 140
 
+// countedVersions exceeds the highest version of every request.
+const countedVersions = 32
+
 // requestCounters counts the requests of one API key. Most phases of most requests take less than 1
 // µs. Such times belong to bucket 0, which has no counter, because counting them would cost time. The
 // count of bucket 0 is the number of requests minus the counts of all other buckets.
 type requestCounters struct {
-	requests, failed atomic.Uint64
-	sums             [Phases]atomic.Uint64
-	buckets          [Phases][histogramSize]atomic.Uint64
-	errors           [lastErrorCode + 2]atomic.Uint64 // the index is the error code + 1
+	requests [countedVersions]atomic.Uint64
+	failed   atomic.Uint64
+	sums     [Phases]atomic.Uint64
+	buckets  [Phases][histogramSize]atomic.Uint64
+	errors   [lastErrorCode + 2]atomic.Uint64 // the index is the error code + 1
 }
 
 func (r *requestCounters) add(p Phase, v uint64) {
@@ -112,7 +116,7 @@ func (t *requestTable) count(c *Call, began, sent time.Time) {
 	if r == nil || c.started.IsZero() {
 		return
 	}
-	r.requests.Add(1)
+	r.requests[min(uint16(c.Header.Version), countedVersions-1)].Add(1)
 	work := c.workTime()
 	r.addTime(QueueTime, c.started.Sub(c.Received))
 	r.addTime(LocalTime, work)
@@ -139,6 +143,7 @@ func (c *Call) CountError(code int16) {
 // RequestStats describes the requests of one API key since the start of the server.
 type RequestStats struct {
 	Requests, Failed uint64 // Failed is the number of requests whose response has an error code
+	ByVersion        [countedVersions]uint64
 	Sums             [Phases]uint64
 	Buckets          [Phases][histogramSize]uint64
 	Errors           map[int16]uint64 // by code
@@ -148,6 +153,9 @@ type RequestStats struct {
 func (s *RequestStats) Add(o *RequestStats) {
 	s.Requests += o.Requests
 	s.Failed += o.Failed
+	for version, n := range o.ByVersion {
+		s.ByVersion[version] += n
+	}
 	for p := range s.Sums {
 		s.Sums[p] += o.Sums[p]
 		for i := range s.Buckets[p] {
@@ -163,7 +171,11 @@ func (s *RequestStats) Add(o *RequestStats) {
 }
 
 func (r *requestCounters) stats() *RequestStats {
-	s := &RequestStats{Requests: r.requests.Load(), Failed: r.failed.Load(), Errors: map[int16]uint64{}}
+	s := &RequestStats{Failed: r.failed.Load(), Errors: map[int16]uint64{}}
+	for version := range r.requests {
+		s.ByVersion[version] = r.requests[version].Load()
+		s.Requests += s.ByVersion[version]
+	}
 	for p := range s.Sums {
 		s.Sums[p] = r.sums[p].Load()
 		others := uint64(0)
