@@ -3,6 +3,7 @@ package broker
 import (
 	"github.com/gregorbroker/gregor/broker/coord"
 	"github.com/gregorbroker/gregor/broker/fetchsession"
+	"github.com/gregorbroker/gregor/broker/lifecycle"
 	"github.com/gregorbroker/gregor/broker/replica"
 	"github.com/gregorbroker/gregor/broker/telemetry"
 	"github.com/gregorbroker/gregor/broker/tier"
@@ -21,11 +22,13 @@ type MetricSources struct {
 	ClientMetrics *telemetry.Forwarder // may be nil
 	Tier          *tier.Manager        // may be nil
 	FetchSessions *fetchsession.Cache
+	Lifecycle     *lifecycle.Manager
 }
 
 // MetricSources returns the parts that have metrics.
 func (b *Broker) MetricSources() MetricSources {
-	return MetricSources{b.replicas, b.groups, b.txns, b.shares, b.readers, b.telemetry, b.clientMetrics, b.tier, b.sessions}
+	return MetricSources{b.replicas, b.groups, b.txns, b.shares, b.readers, b.telemetry, b.clientMetrics,
+		b.tier, b.sessions, b.lifecycle}
 }
 
 // TopicName returns the name of a topic, false if it does not exist.

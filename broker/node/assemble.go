@@ -88,6 +88,9 @@ func (n *Node) assemble() error {
 	n.background(func(ctx context.Context) { logFallbacks(ctx, n.log) })
 	n.background(certs.watch) // a broker with a wrong certificate cannot join until it gets a new one
 	n.background(func(ctx context.Context) { n.folders.disk.watch(ctx, n.fail) })
+	if n.o.ServeJMXExporter {
+		n.serveExporters()
+	}
 	return serveHTTP()
 }
 

@@ -71,11 +71,28 @@ func (n *Node) failedHandshakes() (failed int64) {
 	return failed
 }
 
-// sources returns the sources of metrics for the roles of this node.
-func (n *Node) sources() []monitor.Source {
+// beanSources returns the sources that /metrics and the port of the JMX exporter share.
+func (n *Node) beanSources() []monitor.Source {
 	ignoresVoters := func() bool { return len(n.cfg.Voters) > 0 && n.controller.KRaftVersion() > 0 }
-	list := []monitor.Source{monitor.Build(n.o.Version), monitor.Certificates(n.certificates.states, n.failedHandshakes), monitor.ClientLogins(n.loginCounts.each),
-		monitor.Quorum(n.controller.QuorumMetrics), monitor.Metadata(n.controller.Metrics, ignoresVoters, n.cfg.Controller)}
+	list := []monitor.Source{monitor.ClientLogins(n.loginCounts.each), monitor.Quorum(n.controller.QuorumMetrics),
+		monitor.Metadata(n.controller.Metrics, ignoresVoters, n.cfg.Controller), monitor.Requests(n.servers()...),
+		monitor.Connections(n.servers()...), monitor.Idle(n.servers()...), monitor.DiskIO}
+	if b := n.broker; b != nil {
+		of := b.MetricSources()
+		list = append(list, monitor.Groups(of.Groups.Stats), monitor.Throughput(of.Replicas.Throughput),
+			monitor.ShareAcknowledgements(of.ShareGroups.Acknowledged),
+			monitor.ClientState(b.ClientState, n.listeners.server, of.FetchSessions, of.ShareGroups))
+		if of.Tier != nil {
+			list = append(list, monitor.RemoteStorage(of.Tier.Stats))
+		}
+	}
+	return list
+}
+
+// sources returns the sources of /metrics for the roles of this node.
+func (n *Node) sources() []monitor.Source {
+	list := append(n.beanSources(), monitor.Build(n.o.Version),
+		monitor.Certificates(n.certificates.states, n.failedHandshakes))
 	if n.cfg.Controller {
 		list = append(list, monitor.Balancer(n.controller.BalancerMetrics), monitor.Racks(n.controller.RackLosses))
 	}
@@ -86,16 +103,11 @@ func (n *Node) sources() []monitor.Source {
 		list = append(list, monitor.Authorizer(n.authorizer.Allowed.Load, n.authorizer.Denied.Load))
 	}
 	list = append(list, monitor.Calls(n.callCounts...), monitor.Refusals(n.servers()...))
-	list = append(list, monitor.Requests(n.servers()...), monitor.Connections(n.servers()...), monitor.Idle(n.servers()...), monitor.DiskIO)
 	if b := n.broker; b != nil {
 		of := b.MetricSources()
-		list = append(list, monitor.ClientMetrics(of.Telemetry.Each), monitor.LostClientMetrics(of.ClientMetrics), monitor.Groups(of.Groups.Stats), monitor.Transactions(of.Transactions.WaitingMarkers),
-			monitor.Throughput(of.Replicas.Throughput), monitor.ShareAcknowledgements(of.ShareGroups.Acknowledged),
+		list = append(list, monitor.ClientMetrics(of.Telemetry.Each), monitor.LostClientMetrics(of.ClientMetrics),
+			monitor.Transactions(of.Transactions.WaitingMarkers),
 			monitor.LogDirs(of.Replicas.Disks().OnlineDirs), monitor.KernelTLS(n.listeners.server.Counters().KernelTLS.Load), monitor.Registry(b.Schemas().Stats))
-		if of.Tier != nil {
-			list = append(list, monitor.RemoteStorage(of.Tier.Stats))
-		}
-		list = append(list, monitor.ClientState(b.ClientState, n.listeners.server, of.FetchSessions, of.ShareGroups))
 		maxGroups := int(n.cfg.Values.Int(prop.GregorMetricsGroupsMax))
 		partitions := func() int { return b.Image().Topics.PartitionCount() }
 		list = append(list, monitor.LimitPartitions(int(n.cfg.Values.Int(prop.GregorMetricsPartitionsMax)), partitions,

@@ -53,6 +53,10 @@ type Options struct {
 	// ReadProperties reads the source of Config again, in which the node looks for revised logins; nil = it has none.
 	ReadProperties func() (map[string]string, error)
 
+	// ServeJMXExporter opens the port of the JMX exporter that a Java option names. Only a process that takes the place
+	// of Kafka's server may set it, because tests and tools see the same options.
+	ServeJMXExporter bool
+
 	// AbsentClientWait is the time after which the node warns that a client has not come to the advertised address; 0 = never.
 	AbsentClientWait time.Duration
 

@@ -45,8 +45,9 @@ func controller(p *Page, m *active.Metrics, ignoresVoters float64) {
 	p.put("gregor_controller_leaders_lost_total", "Partitions that a failure left without a leader.", prometheus.CounterValue, float64(m.LeadersLost), nil)
 	p.Own("gregor_controller_partitions_awaiting_recovery", "Partitions that have no leader until the logs of their replicas are compared.", float64(m.AwaitingRecovery))
 	p.Gauge("kafka.controller", "ControllerEventManager", "AvgIdleRatio", m.IdleRatio)
-	histogram(p, "kafka.controller", "ControllerEventManager", "EventQueueTimeMs", &m.QueueTime)
-	histogram(p, "kafka.controller", "ControllerEventManager", "EventQueueProcessingTimeMs", &m.ProcessingTime)
+	p.histogram("kafka.controller", "ControllerEventManager", "EventQueueTimeMs", durations(&m.QueueTime))
+	p.histogram("kafka.controller", "ControllerEventManager", "EventQueueProcessingTimeMs",
+		durations(&m.ProcessingTime))
 }
 
 func controllerBrokers(p *Page, brokers []active.BrokerMetrics) {
@@ -95,17 +96,6 @@ func metadata(p *Page, m *active.Metrics, ignoresVoters float64) {
 	}
 }
 
-// quantiles are the quantiles that the common rules for the JMX exporter export.
-var quantiles = []struct {
-	label string
-	q     float64
-}{{"0.50", 0.5}, {"0.75", 0.75}, {"0.95", 0.95}, {"0.98", 0.98}, {"0.99", 0.99}, {"0.999", 0.999}}
-
-// histogram adds the quantiles and the count of a histogram, with the names that the common rules for
-// the JMX exporter produce.
-func histogram(p *Page, domain, bean, name string, h *active.Histogram) {
-	for _, q := range quantiles {
-		p.Gauge(domain, bean, name, h.Quantile(q.q), Label{"quantile", q.label})
-	}
-	p.count(domain, bean, name, float64(h.Count))
+func durations(h *active.Histogram) distribution {
+	return distribution{count: float64(h.Count), sum: h.Sum, max: h.Max, quantile: h.Quantile}
 }

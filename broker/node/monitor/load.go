@@ -47,7 +47,8 @@ func measureBusyTimes(servers []*conn.Server) busyTimes {
 // with the CPU time that the process may use. They cover the same period as the quantiles of requests.
 func Idle(servers ...*conn.Server) Source {
 	older := measureBusyTimes(servers)
-	newer := older
+	newer, last := older, older
+	var idleTime time.Duration // from the start until last
 	return func(p *Page) {
 		now := measureBusyTimes(servers)
 		if now.at.Sub(newer.at) >= recentTime {
@@ -56,7 +57,16 @@ func Idle(servers ...*conn.Server) Source {
 		available := float64(max(now.at.Sub(older.at), time.Millisecond)) * machine.Cores()
 		idle := func(busy time.Duration) float64 { return max(0, 1-float64(busy)/available) }
 		p.Gauge("kafka.network", "SocketServer", "NetworkProcessorAvgIdlePercent", idle(now.cpu-older.cpu))
-		p.Gauge("kafka.server", "KafkaRequestHandlerPool", "RequestHandlerAvgIdlePercent", idle(now.handlers-older.handlers))
+		const domain, bean, name = "kafka.server", "KafkaRequestHandlerPool", "RequestHandlerAvgIdlePercent"
+		if p.beans == nil {
+			p.Gauge(domain, bean, name, idle(now.handlers-older.handlers))
+			return
+		}
+		p.Gauge("kafka.network", "Processor", "IdlePercent", idle(now.cpu-older.cpu))
+		// Kafka's bean counts the idle nanoseconds of one handler, and its rates are per nanosecond.
+		idleTime += max(0, now.at.Sub(last.at)-time.Duration(float64(now.handlers-last.handlers)/machine.Cores()))
+		last = now
+		p.beans.meter(p.beans.bean(domain, bean, name, nil), float64(idleTime), time.Nanosecond.Seconds())
 	}
 }
 

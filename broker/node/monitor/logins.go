@@ -7,11 +7,11 @@ type Logins struct {
 	Count               int64
 }
 
-// ClientLogins returns the metrics of logins. Kafka's metrics have the label networkProcessor. These
-// metrics have the label mechanism instead.
+// ClientLogins returns the metrics of logins. Kafka's metrics have the label networkProcessor. On /metrics they
+// have the label mechanism instead.
 func ClientLogins(each func(func(Logins))) Source {
 	return func(p *Page) {
-		each(func(l Logins) {
+		add := func(l Logins, labels ...Label) {
 			name := "successful-"
 			if l.Failed {
 				name = "failed-"
@@ -19,7 +19,17 @@ func ClientLogins(each func(func(Logins))) Source {
 			if l.Repeated {
 				name += "re"
 			}
-			p.Counter("kafka.server", "socket-server-metrics", name+"authentication-total", float64(l.Count), Label{"listener", l.Listener}, Label{"mechanism", l.Mechanism})
-		})
+			p.Counter("kafka.server", "socket-server-metrics", name+"authentication-total", float64(l.Count), labels...)
+		}
+		if p.beans == nil {
+			each(func(l Logins) { add(l, Label{"listener", l.Listener}, Label{"mechanism", l.Mechanism}) })
+			return
+		}
+		sums := map[Logins]int64{}
+		each(func(l Logins) { sums[Logins{Listener: l.Listener, Failed: l.Failed, Repeated: l.Repeated}] += l.Count })
+		for l, count := range sums {
+			l.Count = count
+			add(l, Label{"listener", l.Listener})
+		}
 	}
 }

@@ -6,6 +6,9 @@
 //	/insyncz      200 if the node is also in sync in the quorum and in all its partitions, else 503 and the reason
 //	/debug/pprof  Go's profiles, unless they are turned off
 //
+// A second kind of server takes the place of Prometheus' JMX exporter. It has the same sources: what they add under the
+// name of a bean becomes a series on /metrics, and an attribute of that bean for the exporter's rules.
+//
 // Other packages count events and return plain numbers. Only this package knows the names of metrics.
 // Metrics are computed only when a request arrives.
 package monitor
@@ -58,7 +61,7 @@ const headerTimeout = 10 * time.Second
 // New returns a Server that does not serve yet.
 func New(o Options) *Server {
 	mux := http.NewServeMux()
-	mux.Handle("GET /metrics", o.protect(newScrapes(o.Sources, o.Logger).ServeHTTP))
+	mux.Handle("GET /metrics", o.protect(newMetricsScrapes(o.Sources, o.Logger).ServeHTTP))
 	mux.HandleFunc("GET /livez", o.live)
 	mux.Handle("GET /readyz", passes(o.Ready))
 	mux.Handle("GET /insyncz", passes(o.InSync))
@@ -110,3 +113,6 @@ func (s *Server) Close(ctx context.Context) {
 		s.http.Close()
 	}
 }
+
+// CloseNow closes the server and its connections.
+func (s *Server) CloseNow() { s.http.Close() }

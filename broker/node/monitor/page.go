@@ -7,6 +7,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/gregorbroker/gregor/broker/node/jmx"
 )
 
 // Page collects the metrics of one request. The arguments of its methods are the names of Kafka's JMX beans and
@@ -17,7 +19,8 @@ import (
 //	Gauge("kafka.server", "raft-metrics", "current-leader", …)    attribute current-leader of kafka.server:type=raft-metrics
 type Page struct {
 	ctx       context.Context // ends when the client has left
-	text      *familyWriter
+	text      *familyWriter   // nil on the page of the JMX exporter
+	beans     *beanWriter     // nil on /metrics
 	beanNames map[beanAttribute]nameAndHelp
 	results   map[string]any // see once
 	sums      *topicSums     // not nil while series of partitions are combined
@@ -43,6 +46,15 @@ func (p *Page) Counter(domain, bean, name string, value float64, labels ...Label
 	p.putBean(beanAttribute{domain, bean, name, prometheus.CounterValue}, value, labels)
 }
 
+// textGauge adds an attribute whose value is a text. On /metrics it has the value 1, and the text is its label.
+func (p *Page) textGauge(domain, bean, name, text string) {
+	if p.beans != nil {
+		p.beans.add(beanAttribute{domain, bean, name, prometheus.GaugeValue}, jmx.Value{Text: text}, nil)
+		return
+	}
+	p.Gauge(domain, bean, name, 1, Label{toUnderscore.Replace(name), text})
+}
+
 // Own adds a gauge that Kafka does not have. The argument name is the complete name of the metric.
 func (p *Page) Own(name, help string, value float64, labels ...Label) {
 	p.put(name, help, prometheus.GaugeValue, value, labels)
@@ -50,6 +62,10 @@ func (p *Page) Own(name, help string, value float64, labels ...Label) {
 
 // putBean computes the name of a metric once per request, because it may have a series for each partition.
 func (p *Page) putBean(a beanAttribute, value float64, labels []Label) {
+	if p.beans != nil {
+		p.beans.add(a, jmx.Value{Number: value}, labels)
+		return
+	}
 	n, ok := p.beanNames[a]
 	if !ok {
 		n.name = MetricName(a.domain, a.bean, a.name)
@@ -70,7 +86,7 @@ func (p *Page) count(domain, bean, name string, value float64, labels ...Label) 
 
 // beanText returns the name of Kafka's JMX bean.
 func beanText(domain, bean, name string) string {
-	if strings.Contains(bean, "-") {
+	if hasAttributePerMetric(bean) {
 		return name + " of " + domain + ":type=" + bean
 	}
 	return domain + ":type=" + bean + ",name=" + name
@@ -85,10 +101,10 @@ func (p *Page) put(name, help string, kind prometheus.ValueType, value float64, 
 
 // wants reports whether this call of the source must add the series of a metric. A source may ask
 // before it computes an expensive value.
-func (p *Page) wants(name string) bool { return !p.ended() && p.text.accepts(name) }
+func (p *Page) wants(name string) bool { return p.text != nil && !p.ended() && p.text.accepts(name) }
 
 // ended reports whether the client has left.
-func (p *Page) ended() bool { return p.text.err != nil || p.ctx.Err() != nil }
+func (p *Page) ended() bool { return p.text != nil && p.text.err != nil || p.ctx.Err() != nil }
 
 // once returns the result of compute, which it calls only once per request for each key.
 func once[T any](p *Page, key string, compute func() T) T {

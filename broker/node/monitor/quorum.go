@@ -8,12 +8,9 @@ import (
 func Quorum(get func() raftio.Metrics) Source {
 	return func(p *Page) {
 		m := get()
-		gauge := func(name string, v float64, labels ...Label) {
-			p.Gauge("kafka.server", "raft-metrics", name, v, labels...)
-		}
-		// An attribute with a text value is shown as a gauge with the value 1, and the text is its label.
-		gauge("current-state", 1, Label{"current_state", m.State})
-		gauge("current-vote-directory-id", 1, Label{"current_vote_directory_id", m.VoteDirectory.String()})
+		gauge := func(name string, v float64) { p.Gauge("kafka.server", "raft-metrics", name, v) }
+		p.textGauge("kafka.server", "raft-metrics", "current-state", m.State)
+		p.textGauge("kafka.server", "raft-metrics", "current-vote-directory-id", m.VoteDirectory.String())
 		gauge("current-leader", float64(m.Leader))
 		gauge("current-vote", float64(m.Vote))
 		gauge("current-epoch", float64(m.Epoch))

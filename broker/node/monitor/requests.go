@@ -2,6 +2,7 @@ package monitor
 
 import (
 	"math"
+	"strconv"
 	"sync"
 	"time"
 
@@ -49,16 +50,24 @@ func (h *requestHistory) before(now time.Time, all map[string]*conn.RequestStats
 	return h.older
 }
 
+// noRequests is never changed.
+var noRequests conn.RequestStats
+
 // Requests returns the metrics of the requests to the given servers, by API key.
 func Requests(servers ...*conn.Server) Source {
 	var history requestHistory
 	return func(p *Page) {
 		all := requestsByName(servers)
+		for _, name := range []string{"Produce", "Fetch", "FetchConsumer", "FetchFollower"} {
+			if p.beans != nil && all[name] == nil { // Kafka has their histograms from the start
+				all[name] = &noRequests
+			}
+		}
 		before := history.before(time.Now(), all)
 		for name, s := range all {
 			old := before[name]
 			if old == nil {
-				old = &conn.RequestStats{}
+				old = &noRequests
 			}
 			requestMetrics(p, name, s, old)
 		}
@@ -94,7 +103,14 @@ func requestsByName(servers []*conn.Server) map[string]*conn.RequestStats {
 func requestMetrics(p *Page, request string, s, before *conn.RequestStats) {
 	const domain, bean = "kafka.network", "RequestMetrics"
 	label := Label{"request", request}
-	p.Counter(domain, bean, "RequestsPerSec", float64(s.Requests), label)
+	if p.beans == nil {
+		p.Counter(domain, bean, "RequestsPerSec", float64(s.Requests), label)
+	}
+	for version, n := range s.ByVersion {
+		if p.beans != nil && n > 0 {
+			p.Counter(domain, bean, "RequestsPerSec", float64(n), label, Label{"version", strconv.Itoa(version)})
+		}
+	}
 	p.Counter(domain, bean, "ErrorsPerSec", float64(s.Requests-min(s.Failed, s.Requests)), label, Label{"error", "NONE"})
 	for code, n := range s.Errors {
 		name := "UNKNOWN_SERVER_ERROR"
@@ -104,11 +120,12 @@ func requestMetrics(p *Page, request string, s, before *conn.RequestStats) {
 		p.Counter(domain, bean, "ErrorsPerSec", float64(n), label, Label{"error", name})
 	}
 	for phase, x := range requestPhases {
-		for _, q := range quantiles {
-			v := float64(requestQuantile(s, before, conn.Phase(phase), q.q)) / x.unit
-			p.Gauge(domain, bean, x.name, v, label, Label{"quantile", q.label})
+		quantile := func(q float64) float64 {
+			return float64(requestQuantile(s, before, conn.Phase(phase), q)) / x.unit
 		}
-		p.count(domain, bean, x.name, float64(s.Requests), label)
+		largest := float64(requestQuantile(s, &noRequests, conn.Phase(phase), 1)) / x.unit
+		d := distribution{float64(s.Requests), float64(s.Sums[phase]) / x.unit, largest, quantile}
+		p.histogram(domain, bean, x.name, d, label)
 		if conn.Phase(phase) != conn.RequestSize {
 			p.put("gregor_request_seconds_total", "Time of requests, by the phase.", prometheus.CounterValue, float64(s.Sums[phase])/1e6, []Label{label, {"phase", x.name}})
 		}

@@ -20,9 +20,9 @@ import (
 // It is well below the 10 s after which Prometheus gives up.
 const maxClientDelay = 3 * time.Second
 
-// scrapes serves /metrics, one request at a time.
+// scrapes serves a page of metrics, one request at a time.
 type scrapes struct {
-	sources []Source
+	page    func(context.Context, *bufio.Writer) error
 	process *prometheus.Registry // the metrics of Go and of the process
 	log     *zap.Logger
 	running chan struct{} // has an element while a request is served
@@ -33,10 +33,17 @@ type scrapes struct {
 	writing time.Time           // start of the write in progress; zero if there is none
 }
 
-func newScrapes(sources []Source, log *zap.Logger) *scrapes {
-	s := &scrapes{sources: sources, process: prometheus.NewRegistry(), log: log, running: make(chan struct{}, 1)}
-	s.process.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+func newScrapes(page func(context.Context, *bufio.Writer) error, log *zap.Logger, c ...prometheus.Collector) *scrapes {
+	s := &scrapes{page: page, process: prometheus.NewRegistry(), log: log, running: make(chan struct{}, 1)}
+	s.process.MustRegister(c...)
 	return s
+}
+
+// newMetricsScrapes returns the handler of /metrics.
+func newMetricsScrapes(sources []Source, log *zap.Logger) *scrapes {
+	page := func(ctx context.Context, out *bufio.Writer) error { return writePage(ctx, out, sources) }
+	return newScrapes(page, log, collectors.NewGoCollector(),
+		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 }
 
 // ServeHTTP implements http.Handler.
@@ -81,7 +88,7 @@ func (s *scrapes) writeAll(ctx context.Context, to io.Writer) error {
 			return err
 		}
 	}
-	if err := writePage(ctx, out, s.sources); err != nil {
+	if err := s.page(ctx, out); err != nil {
 		return err
 	}
 	return out.Flush()

@@ -107,7 +107,7 @@ func (f serverFlags) run(cmd *cobra.Command, file string) error {
 		start = s.formatAndStart
 	}
 	o := node.Options{Config: cfg, Warnings: config.Warnings(s.Properties), Log: log, Version: f.version}
-	o.ReadProperties = f.rereader(file)
+	o.ReadProperties, o.ServeJMXExporter = f.rereader(file), true
 	return serve(cmd.Context(), o, start, web)
 }
 

@@ -1,0 +1,109 @@
+package jmx
+
+import (
+	"bufio"
+	"cmp"
+	"crypto/tls"
+	"fmt"
+	"os"
+	"time"
+
+	"github.com/gregorbroker/gregor/protocol/configs"
+)
+
+// matchingTime limits the time for which a scrape applies rules. Prometheus waits for 10 s by default.
+const matchingTime = 5 * time.Second
+
+// Exporter applies the rule file of an agent. It reads the rules again when the file has changed. TLS and Password are
+// those of the first reading, as in the JMX exporter.
+type Exporter struct {
+	Agent
+	TLS      *tls.Config // nil without TLS
+	Password *Password   // nil without authentication
+
+	naming                 naming
+	matcher                *matcher
+	modified               time.Time // of the file when it was last read
+	reloads, failedReloads int
+}
+
+// Load reads the rule file of an agent. It fails if the file asks for a protection that it cannot give.
+func Load(a Agent, env configs.Environment) (*Exporter, error) {
+	e := &Exporter{Agent: a, naming: a.naming(), modified: modificationTime(a.File)}
+	f, err := e.readRules()
+	if err == nil {
+		e.TLS, e.Password, err = readProtection(&f.HTTPServer, env)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", a.File, err)
+	}
+	return e, nil
+}
+
+// modificationTime returns the zero time for a missing file.
+func modificationTime(path string) (t time.Time) {
+	if info, err := os.Stat(path); err == nil {
+		t = info.ModTime()
+	}
+	return t
+}
+
+func (e *Exporter) readRules() (*ruleFile, error) {
+	f, err := readRuleFile(e.File)
+	if err != nil {
+		return nil, err
+	}
+	m, err := newMatcher(f, e.naming)
+	if err == nil {
+		e.matcher = m
+	}
+	return f, err
+}
+
+func (e *Exporter) reload() error {
+	modified := modificationTime(e.File)
+	if modified.Equal(e.modified) {
+		return nil
+	}
+	e.modified = modified
+	if _, err := e.readRules(); err != nil {
+		e.failedReloads++
+		return fmt.Errorf("the earlier rules remain: %w", err)
+	}
+	e.reloads++
+	return nil
+}
+
+// Sink takes one attribute. It does not keep the bean's keys.
+type Sink func(b Bean, attribute string, v Value)
+
+// Scrape writes the series for the attributes that collect passes to its argument. It returns the first problem with
+// the rules; the page is valid nevertheless. Only one goroutine may call it at a time.
+func (e *Exporter) Scrape(out *bufio.Writer, collect func(Sink)) error {
+	start, reloadErr := time.Now(), e.reload()
+	var input []byte
+	var ruleErr error
+	p, deadline := page{}, start.Add(matchingTime)
+	collect(func(b Bean, attribute string, v Value) {
+		input = append(b.appendTo(input[:0]), attribute...)
+		if found, err := e.matcher.find(b, attribute, v, input, deadline); err == nil {
+			p.add(found, v)
+		} else if ruleErr == nil {
+			ruleErr = err
+		}
+	})
+	e.matcher.endScrape(time.Now())
+	p.write(out, e.naming)
+	own := func(name, kind, help string, value any) {
+		fmt.Fprintf(out, "# HELP %[1]s %[3]s\n# TYPE %[1]s %[2]s\n%[1]s %[4]v\n", name, kind, help, value)
+	}
+	incomplete := 0
+	if ruleErr != nil {
+		incomplete = 1
+	}
+	own("jmx_config_reload_failure_total", "counter", "Changes of the rule file that were refused.", e.failedReloads)
+	own("jmx_config_reload_success_total", "counter", "Changes of the rule file that were applied.", e.reloads)
+	own("jmx_scrape_duration_seconds", "gauge", "Duration of this scrape.", time.Since(start).Seconds())
+	own("jmx_scrape_error", "gauge", "1 if series are missing because a rule has failed. The log says why.", incomplete)
+	return cmp.Or(reloadErr, ruleErr)
+}

@@ -1,0 +1,64 @@
+package monitor
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus/collectors"
+	"go.uber.org/zap"
+
+	"github.com/gregorbroker/gregor/broker/node/jmx"
+)
+
+// exporterPage is the page of one JMX exporter. One request uses it at a time.
+type exporterPage struct {
+	exporter *jmx.Exporter
+	sources  []Source
+	rates    *rates
+	log      *zap.Logger
+	warned   string // the last problem with the rules
+}
+
+// NewExporter returns a Server in place of the JMX exporter, with the beans of the sources. It does not serve yet, and
+// its listener must provide the exporter's TLS.
+func NewExporter(e *jmx.Exporter, sources []Source, log *zap.Logger) *Server {
+	page := &exporterPage{exporter: e, sources: sources, rates: newRates(time.Now()), log: log}
+	scrapes := newScrapes(page.write, log, collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	handle := func(w http.ResponseWriter, r *http.Request) {
+		user, password, sent := r.BasicAuth()
+		switch {
+		case e.Password != nil && !(sent && e.Password.Accepts(r.Context(), user, password)):
+			w.Header().Set("WWW-Authenticate", `Basic realm="/"`)
+			http.Error(w, "the user or the password is missing or wrong: send those of the rule file",
+				http.StatusUnauthorized)
+		case r.URL.Path == "/-/healthy":
+			fmt.Fprintln(w, "ok")
+		default: // versions of the exporter before 1.0 have the page at every path
+			scrapes.ServeHTTP(w, r)
+		}
+	}
+	errorLog, _ := zap.NewStdLogAt(log, zap.DebugLevel) // each probe of a port with TLS is a failed handshake
+	return &Server{http: http.Server{Handler: http.HandlerFunc(handle), ReadHeaderTimeout: headerTimeout,
+		ErrorLog: errorLog}}
+}
+
+// write runs to its end even if the client leaves, because rates and matches forget the beans that a scrape lacks.
+func (e *exporterPage) write(ctx context.Context, out *bufio.Writer) error {
+	e.rates.beginScrape(time.Now())
+	err := e.exporter.Scrape(out, func(sink jmx.Sink) {
+		beans := &beanWriter{sink: sink, rates: e.rates}
+		p := &Page{ctx: context.WithoutCancel(ctx), results: map[string]any{}, beans: beans}
+		for _, source := range e.sources {
+			source(p)
+		}
+	})
+	if err != nil && err.Error() != e.warned {
+		e.warned = err.Error()
+		e.log.Warn("The rules of the JMX exporter cannot be applied completely",
+			zap.String("file", e.exporter.File), zap.Error(err))
+	}
+	return nil
+}
