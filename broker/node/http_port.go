@@ -80,7 +80,7 @@ func (n *Node) beanSources() []monitor.Source {
 	if b := n.broker; b != nil {
 		of := b.MetricSources()
 		list = append(list, monitor.Groups(of.Groups.Stats), monitor.Throughput(of.Replicas.Throughput),
-			monitor.ShareAcknowledgements(of.ShareGroups.Acknowledged),
+			monitor.Compaction(of.Replicas), monitor.ShareAcknowledgements(of.ShareGroups.Acknowledged),
 			monitor.ClientState(b.ClientState, n.listeners.server, of.FetchSessions, of.ShareGroups))
 		if of.Tier != nil {
 			list = append(list, monitor.RemoteStorage(of.Tier.Stats))
@@ -106,7 +106,7 @@ func (n *Node) sources() []monitor.Source {
 	if b := n.broker; b != nil {
 		of := b.MetricSources()
 		list = append(list, monitor.ClientMetrics(of.Telemetry.Each), monitor.LostClientMetrics(of.ClientMetrics),
-			monitor.Transactions(of.Transactions.WaitingMarkers),
+			monitor.Transactions(of.Transactions.WaitingMarkers), monitor.Background(of.Replicas.Background),
 			monitor.LogDirs(of.Replicas.Disks().OnlineDirs), monitor.KernelTLS(n.listeners.server.Counters().KernelTLS.Load), monitor.Registry(b.Schemas().Stats))
 		maxGroups := int(n.cfg.Values.Int(prop.GregorMetricsGroupsMax))
 		partitions := func() int { return b.Image().Topics.PartitionCount() }

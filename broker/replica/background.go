@@ -19,7 +19,7 @@ func (m *Manager) Start() {
 	if m.opts.DefaultRetention != nil {
 		m.workers.Go(m.awaitDefaultRetention)
 	}
-	m.workers.Go(scrubber{m.Each, m.disks, &m.workers}.run)
+	m.workers.Go(func() { scrubber{m.Each, m.disks, &m.workers}.run(&m.work.scrubbing) })
 	if cleanerEnabled(m.broker.Load()) {
 		c := newCleaner(m)
 		m.disks.cleaner.Store(&c.Cleaner)
@@ -75,13 +75,18 @@ func (m *Manager) maintainLogs() {
 		case <-next.C:
 		case <-checkpoint.C:
 			next.Stop()
+			m.work.checkpoints.Begin(0)
 			err := m.opts.Logs.SaveChangedCheckpoints(m.Committed)
 			if errors.Is(err, vfs.ErrBusy) && !failing {
 				m.log.Warn("The checkpoint files are written later", zap.Error(err))
 			} else if err != nil && !failing {
 				m.log.Error("Cannot write the checkpoint files", zap.Error(err))
 			}
-			failing = err != nil
+			if failing = err != nil; failing {
+				m.work.checkpoints.Fail()
+			} else {
+				m.work.checkpoints.Finish()
+			}
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/gregorbroker/gregor/internal/workstate"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/logdir"
@@ -62,7 +63,8 @@ type mover struct {
 	saveStarts func([]ids.TopicPartition) error
 	replays    func() bool // the metadata may be old
 	caughtUp   <-chan struct{}
-	wake       chan struct{} // capacity 1
+	wake       chan struct{}      // capacity 1
+	progress   *workstate.Tracker // unfinished until a round of steps has met no lack of space
 
 	mu      sync.Mutex // guards list and running; no other lock is acquired while mu is held
 	list    map[*Partition]struct{}
@@ -76,7 +78,7 @@ type mover struct {
 func newMover(m *Manager) *mover {
 	return &mover{logs: m.opts.Logs, broker: &m.broker, workers: &m.workers, log: m.log, clock: m.opts.Clock, saveStarts: m.SaveLogStarts,
 		replays: m.replays, caughtUp: m.caughtUp, wake: make(chan struct{}, 1), list: map[*Partition]struct{}{},
-		buffers: sync.Pool{New: func() any { return new([]byte) }}}
+		progress: &m.work.moves, buffers: sync.Pool{New: func() any { return new([]byte) }}}
 }
 
 // enqueue adds the partition p to the queue of the mover.
@@ -132,14 +134,19 @@ func (v *mover) run() {
 // stepAll makes one step for each partition. It returns false if the manager stops in the
 // meantime.
 func (v *mover) stepAll(list []*Partition) bool {
-	starved := len(list) > 0
+	starved, lacksSpace := len(list) > 0, false
+	v.progress.Begin(0)
 	for _, p := range list {
 		n, again, err := v.stepUnlessStalled(p)
+		if err != nil {
+			v.progress.Fail()
+		}
 		switch {
 		case err == nil && again:
 			v.enqueue(p)
 			starved = false
 		case isShortage(err):
+			lacksSpace = true
 			v.enqueue(p)
 		case err == nil:
 			starved = false
@@ -151,6 +158,9 @@ func (v *mover) stepAll(list []*Partition) bool {
 		if !v.workers.pause(min(v.rate.Add(n, time.Now()), moveWait)) {
 			return false
 		}
+	}
+	if !lacksSpace {
+		v.progress.Finish()
 	}
 	return !starved || v.workers.pause(movePause)
 }

@@ -71,6 +71,7 @@ type Manager struct {
 	heartbeats heartbeats
 	quotas     replicationQuotas
 	counts     ReplicationCounts
+	work       backgroundWork
 	incidents  incidents
 	refused    refusedBatches
 	workers    workers

@@ -66,11 +66,18 @@ func (r *repairer) run() {
 				queue = append(queue, p)
 			}
 		}
+		r.m.work.repairs.Begin(0)
 		failed = slices.DeleteFunc(queue, func(p *Partition) bool {
 			attempt := repair{ctx: r.m.workers.ctx, p: p, state: &p.integrity}
 			done, _ := unlessHangs(r.m.disks, p, attempt.run)
+			if !done {
+				r.m.work.repairs.Fail()
+			}
 			return done || p.offline.Load()
 		})
+		if len(failed) == 0 {
+			r.m.work.repairs.Finish()
+		}
 		r.m.opts.Tasks.Sleep(r.m.workers.stop, nil, repairPause)
 	}
 }

@@ -1,9 +1,11 @@
 package replica
 
 import (
+	"errors"
 	"iter"
 	"time"
 
+	"github.com/gregorbroker/gregor/internal/workstate"
 	"github.com/gregorbroker/gregor/storage/partlog"
 	"github.com/gregorbroker/gregor/storage/partlog/defects"
 	"github.com/gregorbroker/gregor/storage/throttle"
@@ -35,10 +37,12 @@ type scrubber struct {
 	workers    *workers
 }
 
-func (s scrubber) run() {
+func (s scrubber) run(passes *workstate.Tracker) {
 	for wait := scrubFirst; s.workers.pause(wait); {
 		began := time.Now()
+		passes.Begin(scrubEvery)
 		s.scrubAll(s.workers.pause)
+		passes.Finish()
 		wait = max(scrubEvery-time.Since(began), scrubFirst)
 	}
 }
@@ -78,6 +82,9 @@ func (p *Partition) scrub(from partlog.ScrubPoint) (s scrubbed) {
 		return s // the partition was removed, or its log cannot be opened; that error was already logged
 	}
 	s.next, s.bytes, s.more, err = log.Scrub(from, scrubStep)
+	if err != nil && !errors.Is(err, partlog.ErrClosed) && !errors.Is(err, partlog.ErrChanged) {
+		p.m.work.scrubbing.Fail()
+	}
 	if s.more = s.more && err == nil; !s.more && log.Defects().Has(defects.Damage) {
 		p.requestRepair()
 	}

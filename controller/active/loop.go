@@ -15,6 +15,7 @@ import (
 	"github.com/gregorbroker/gregor/controller/decide"
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/controller/raftio"
+	"github.com/gregorbroker/gregor/internal/workstate"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -98,6 +99,7 @@ type Controller struct {
 	// The field `written` is the time of the latest snapshot, in ms since 1970. The field `writtenBytes`
 	// is the size of that snapshot.
 	written, writtenBytes atomic.Int64
+	snapshotWork          workstate.Tracker
 	// snapshots contains one element while a snapshot is written.
 	snapshots chan struct{}
 }
@@ -358,7 +360,11 @@ func (c *Controller) writeSnapshot(at ids.OffsetAndEpoch, appendTime int64, img 
 				}
 			}
 		}
+		c.snapshotWork.Begin(0)
 		err := c.core.quorum.WriteSnapshot(at, appendTime, recs)
+		if err == nil || errors.Is(err, raftio.ErrSnapshotExists) {
+			c.snapshotWork.Finish()
+		}
 		if errors.Is(err, raftio.ErrClosed) { // the node is stopping; the log contains all records, so no snapshot is needed
 			return
 		}
@@ -366,6 +372,7 @@ func (c *Controller) writeSnapshot(at ids.OffsetAndEpoch, appendTime int64, img 
 			return
 		}
 		if err != nil {
+			c.snapshotWork.Fail()
 			c.log().Error("Could not write a metadata snapshot; the log is kept", zap.Stringer("end", at), zap.Error(err))
 			return
 		}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/gregorbroker/gregor/controller/image"
+	"github.com/gregorbroker/gregor/internal/workstate"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -51,6 +52,7 @@ type SnapshotMetrics struct {
 	// snapshot was written yet.
 	Written, Bytes int64
 	AgeMs          int64 // time since Written, by the same clock
+	Work           workstate.Status
 }
 
 // Values of Kafka's metric BrokerRegistrationState.
@@ -164,6 +166,7 @@ func (c *Controller) Metrics() Metrics {
 	m.OfflinePartitions, m.WithoutPreferred = c.partitions.offline.Load(), c.partitions.notPreferred.Load()
 	m.UncleanElections, m.ElectionsFromELR = uint64(c.partitions.unclean.Load()), uint64(c.partitions.fromELR.Load())
 	m.Snapshots.Written, m.Snapshots.Bytes = c.written.Load(), c.writtenBytes.Load()
+	m.Snapshots.Work = c.snapshotWork.Status()
 	m.Snapshots.AgeMs = max(0, c.o.Clock().UnixMilli()-m.Snapshots.Written)
 	return m
 }

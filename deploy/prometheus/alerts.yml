@@ -224,6 +224,30 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has dropped the log of a replica."
           runbook: docs/guide/troubleshooting.md#replication
+  - name: gregor-background
+    rules:
+      - alert: GregorCompactionFails
+        expr: sum by (job, instance) (kafka_log_logcleanermanager_uncleanable_partitions_count) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot compact a log, which grows."
+          runbook: docs/guide/troubleshooting.md#background-work
+      - alert: GregorBackgroundWorkBehind
+        expr: gregor_background_overdue_seconds > 900
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The {{ $labels.work }} work of {{ $labels.instance }} fails or hangs."
+          runbook: docs/guide/troubleshooting.md#background-work
+      # A move or a scrub that has failed is not repeated, so it is never overdue.
+      - alert: GregorBackgroundWorkFails
+        expr: increase(gregor_background_failures_total{work=~"move|scrub"}[1h]) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The {{ $labels.work }} work of {{ $labels.instance }} has failed."
+          runbook: docs/guide/troubleshooting.md#background-work
   - name: gregor-consumers
     rules:
       # A scrape of a large cluster has only some of the ages, so the rule takes the largest of several scrapes.

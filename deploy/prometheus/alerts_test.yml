@@ -587,6 +587,39 @@ tests:
         exp_alerts:
           - exp_labels: {job: bad, instance: node1, listener: CLIENTS, severity: warning}
             exp_annotations: {summary: "The certificate of CLIENTS on node1 ends within 14 days.", runbook: "docs/guide/troubleshooting.md#certificates-and-logins"}
+  - name: GregorCompactionFails
+    interval: 1m
+    input_series:
+      - {series: 'kafka_log_logcleanermanager_uncleanable_partitions_count{job="bad",instance="node1"}', values: 1x60}
+      - {series: 'kafka_log_logcleanermanager_uncleanable_partitions_count{job="good",instance="node1"}', values: 0x60}
+    alert_rule_test:
+      - alertname: GregorCompactionFails
+        eval_time: 40m
+        exp_alerts:
+          - exp_labels: {job: bad, instance: node1, severity: warning}
+            exp_annotations: {summary: "node1 cannot compact a log, which grows.", runbook: "docs/guide/troubleshooting.md#background-work"}
+  - name: GregorBackgroundWorkBehind
+    interval: 1m
+    input_series:
+      - {series: 'gregor_background_overdue_seconds{job="bad",instance="node1",work="retention"}', values: 0+60x60}
+      - {series: 'gregor_background_overdue_seconds{job="good",instance="node1",work="retention"}', values: 2x60}
+    alert_rule_test:
+      - alertname: GregorBackgroundWorkBehind
+        eval_time: 40m
+        exp_alerts:
+          - exp_labels: {job: bad, instance: node1, work: retention, severity: warning}
+            exp_annotations: {summary: "The retention work of node1 fails or hangs.", runbook: "docs/guide/troubleshooting.md#background-work"}
+  - name: GregorBackgroundWorkFails
+    interval: 1m
+    input_series:
+      - {series: 'gregor_background_failures_total{job="bad",instance="node1",work="move"}', values: 0x10 1x50}
+      - {series: 'gregor_background_failures_total{job="good",instance="node1",work="move"}', values: 3x60}
+    alert_rule_test:
+      - alertname: GregorBackgroundWorkFails
+        eval_time: 40m
+        exp_alerts:
+          - exp_labels: {job: bad, instance: node1, work: move, severity: warning}
+            exp_annotations: {summary: "The move work of node1 has failed.", runbook: "docs/guide/troubleshooting.md#background-work"}
   - name: GregorCertificateRefused
     interval: 1m
     input_series:

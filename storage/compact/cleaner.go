@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 	"syscall"
+	"time"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/protocol/invariant"
@@ -48,6 +49,7 @@ type Cleaner struct {
 	damaged []candidate
 	// abandoned has the logs of busy that have failed for another reason.
 	abandoned []candidate
+	status    Status
 }
 
 // Limits bounds the memory of one cleaning; see Options.
@@ -204,6 +206,7 @@ func (c *Cleaner) releaseRepaired(now int64) {
 
 // dirtiest returns the log that needs compaction most, among those that are not busy.
 func (c *Cleaner) dirtiest(now int64) (best candidate, ok bool) {
+	search := Search{At: now}
 	c.Set.Each(func(tp ids.TopicPartition, log *partlog.Log, dir *logdir.Dir) {
 		cfg := log.Config()
 		if !cfg.Compact || c.isBusy(tp, log) || dir.Err() != nil || dir.Stalled() || log.Segments() < 2 {
@@ -223,10 +226,15 @@ func (c *Cleaner) dirtiest(now int64) (best candidate, ok bool) {
 		}
 		ratio, age := DirtyRatio(sealed, Options{FirstDirty: first, Stable: stable, Now: now, Uncertainty: now - c.Set.ExpiryTime(now)}, cfg)
 		overdue := ratio > 0 && age > cfg.MaxCompactionLagMs
+		search.DirtyRatio = max(search.DirtyRatio, ratio)
+		if overdue {
+			search.DelayMs = max(search.DelayMs, age-cfg.MaxCompactionLagMs)
+		}
 		if ratio > 0 && (ratio > cfg.MinCleanableRatio || overdue) && (!ok || ratio > best.ratio) {
 			best, ok = candidate{tp: tp, log: log, dir: dir, first: first, ratio: ratio}, true
 		}
 	})
+	c.recordSearch(search)
 	return best, ok
 }
 
@@ -247,6 +255,7 @@ func (c *Cleaner) clean(cand candidate, now int64, share *throttle.DutyCycle) er
 	c.mu.Lock()
 	limits := c.Limits
 	c.mu.Unlock()
+	began := time.Now()
 	st, err := Clean(cand.log, Options{FirstDirty: cand.first, Stable: stable, Now: now, Uncertainty: now - c.Set.ExpiryTime(now),
 		CodecSlots:    c.Set.Slots(),
 		KeepDeletions: behind, Stopped: c.Stopped,
@@ -263,5 +272,8 @@ func (c *Cleaner) clean(cand candidate, now int64, share *throttle.DutyCycle) er
 	if _, known := c.Stable(cand.tp); !known || cand.log.TruncationCount() != cuts {
 		return partlog.ErrChanged
 	}
+	c.mu.Lock()
+	c.status.Last, c.status.LastTime = st, time.Since(began)
+	c.mu.Unlock()
 	return cand.dir.SetCleanerOffset(cand.tp, st.FirstDirty)
 }

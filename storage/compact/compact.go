@@ -74,6 +74,7 @@ type Stats struct {
 	FirstDirty              ids.Offset // where the next cleaning begins, for the checkpoint
 	BytesRead, BytesWritten int64
 	RecordsRead, Records    int64
+	MapUse                  float64 // the share of Options.MaxKeys that was used; 0 without that limit
 }
 
 // DirtyRatio returns the dirty share of the log's cleanable bytes, and the age in ms of the oldest
@@ -162,6 +163,9 @@ func Clean(l *partlog.Log, o Options) (Stats, error) {
 	c.keys.superseded = superseded{first: o.FirstDirty, span: maxSupersededSpan}
 	if err := c.buildMap(segs); err != nil {
 		return c.stats, err
+	}
+	if o.MaxKeys > 0 {
+		c.stats.MapUse = float64(c.keys.n) / float64(o.MaxKeys)
 	}
 	c.txns = newTransactions(aborted)
 	for len(segs) > 0 && segs[0].Base < c.end {

@@ -365,6 +365,14 @@ func TestCleaner(t *testing.T) {
 	if rounds != 2 || len(failed) != 1 || failed[0] != tps[0] {
 		t.Fatalf("%d rounds, failed %v", rounds, failed)
 	}
+	_, dir, _ := set.Partition(tps[0])
+	status := c.Status()
+	if bad := status.Uncleanable[dir]; bad.Logs != 1 || bad.DirtyBytes == 0 || bad.DirtyBytes > logs[0].Size() {
+		t.Errorf("uncleanable: %+v", bad)
+	}
+	if status.At != start || status.DirtyRatio != 0 || status.Last.MapUse != 0.005 {
+		t.Errorf("status: %+v", status)
+	}
 	if logs[1].Size() > 3500 {
 		t.Fatalf("%d bytes are left", logs[1].Size())
 	}

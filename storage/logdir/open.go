@@ -14,6 +14,7 @@ import (
 	"weak"
 
 	"github.com/gregorbroker/gregor/internal/bubble"
+	"github.com/gregorbroker/gregor/internal/workstate"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/logdir/retired"
 	"github.com/gregorbroker/gregor/storage/partlog"
@@ -61,6 +62,9 @@ type entry struct {
 
 // Dir is one data directory.
 type Dir struct {
+	// Retention and Flushes follow the periodic work on the logs. Flushes includes the rolls by time.
+	Retention, Flushes workstate.Tracker
+
 	Path string
 	Meta MetaProperties
 

@@ -10,6 +10,7 @@ import (
 	"syscall"
 
 	"github.com/gregorbroker/gregor/internal/parallel"
+	"github.com/gregorbroker/gregor/internal/workstate"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/partlog"
 	"github.com/gregorbroker/gregor/storage/segment"
@@ -66,7 +67,7 @@ func (s *Set) Tick(now int64, hw HighWatermarks) (next int64) {
 			s.descriptors.Adjust(d.watched, d.Path+"/"+MetaFile)
 		}
 		awake := slices.DeleteFunc(s.inUse.list(), func(l logInUse) bool { return l.dir != d })
-		awake = slices.DeleteFunc(awake, func(l logInUse) bool { return !s.tickLog(d, l.log, now) })
+		awake = s.tickLogs(d, awake, now)
 		s.saveNextBusy(d, awake, now)
 		s.closeIdle(d, awake, now)
 		s.applyRetention(d, now, hw)
@@ -79,6 +80,25 @@ func (s *Set) Tick(now int64, hw HighWatermarks) (next int64) {
 	return now + tickMs
 }
 
+// tickLogs calls tickLog for the logs of a directory, and returns those whose Tick has ended.
+func (s *Set) tickLogs(d *Dir, logs []logInUse, now int64) []logInUse {
+	d.Flushes.Begin(0)
+	all, failures := len(logs), d.Flushes.Status().Failures
+	logs = slices.DeleteFunc(logs, func(l logInUse) bool { return !s.tickLog(d, l.log, now) })
+	if len(logs) == all && d.Flushes.Status().Failures == failures {
+		d.Flushes.Finish()
+	}
+	return logs
+}
+
+// counted returns err, and counts it as a failure of the work unless the log was closed.
+func counted(work *workstate.Tracker, err error) error {
+	if err != nil && !errors.Is(err, partlog.ErrClosed) {
+		work.Fail()
+	}
+	return err
+}
+
 // tickLog calls the Tick of a log, and reports whether it has ended. A log that rolls very often needs thousands of syncs.
 // They continue in the background, so that the retention and the flushes of the other logs do not wait.
 func (s *Set) tickLog(d *Dir, log *partlog.Log, now int64) bool {
@@ -89,7 +109,7 @@ func (s *Set) tickLog(d *Dir, log *partlog.Log, now int64) bool {
 		return true
 	}
 	if log.TickBacklog(now) < largeBacklog {
-		s.report(log.TP(), d, log.Tick(now))
+		s.report(log.TP(), d, counted(&d.Flushes, log.Tick(now)))
 		return true
 	}
 	s.ticking.Store(log, nil)
@@ -98,7 +118,7 @@ func (s *Set) tickLog(d *Dir, log *partlog.Log, now int64) bool {
 	return await(func() {
 		defer d.ticks.Done()
 		defer s.ticking.Delete(log)
-		s.report(log.TP(), d, log.Tick(now))
+		s.report(log.TP(), d, counted(&d.Flushes, log.Tick(now)))
 	}, func() bool { return s.o.Env.Clock() > until })
 }
 
@@ -119,10 +139,15 @@ func (s *Set) applyRetention(d *Dir, now int64, hw HighWatermarks) {
 		return
 	}
 	d.retained = now
+	d.Retention.Begin(0)
+	failures := d.Retention.Status().Failures
 	for tp, e := range s.snapshot() {
 		if e.dir == d && d.Err() == nil {
-			s.report(tp, d, retainLog(tp, e.log, now, hw))
+			s.report(tp, d, counted(&d.Retention, retainLog(tp, e.log, now, hw)))
 		}
+	}
+	if d.Retention.Status().Failures == failures {
+		d.Retention.Finish()
 	}
 }
 

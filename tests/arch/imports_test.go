@@ -59,7 +59,8 @@ var allowed = []struct {
 }
 
 // leaves are packages that import only other leaves and protocol/ids. A package may import them, unless it may import nothing.
-var leaves = []string{"protocol/extensions", "internal/backoff", "internal/bubble", "internal/chans", "internal/fair", "internal/fallback", "internal/tokens", "internal/lazyregexp", "internal/machine", "internal/neterr", "internal/parallel", "internal/semaphore", "internal/sleep", "internal/sortedmap", "internal/spare", "internal/textfile"}
+var leaves = []string{"protocol/extensions", "internal/backoff", "internal/bubble", "internal/chans", "internal/fair", "internal/fallback", "internal/tokens", "internal/lazyregexp", "internal/machine", "internal/neterr", "internal/parallel", "internal/semaphore", "internal/sleep", "internal/sortedmap", "internal/spare", "internal/textfile",
+	"internal/workstate"}
 
 func TestImportsFollowTheArrows(t *testing.T) {
 	for _, s := range load(t) {

@@ -90,6 +90,7 @@ func metadata(p *Page, m *active.Metrics, ignoresVoters float64) {
 	for _, f := range m.Features {
 		p.Gauge("kafka.server", "MetadataLoader", "FinalizedLevel", float64(f.Level), Label{"feature_name", f.Name})
 	}
+	p.work("snapshot", m.Snapshots.Work)
 	if m.Snapshots.Written > 0 {
 		p.Gauge("kafka.server", "SnapshotEmitter", "LatestSnapshotGeneratedAgeMs", float64(m.Snapshots.AgeMs))
 		p.Gauge("kafka.server", "SnapshotEmitter", "LatestSnapshotGeneratedBytes", float64(m.Snapshots.Bytes))

@@ -125,6 +125,18 @@ var meanings = map[string]string{
 	"kafka_log_log_logendoffset":   "Offset of the next record of a partition.",
 	"kafka_log_log_numlogsegments": "Segments of a partition.",
 
+	"kafka_log_logcleaner_deadthreadcount":        "Always 0: an error ends the cleaning of one log, and no thread.",
+	"kafka_log_logcleaner_cleaner_recopy_percent": "Bytes that the last cleaning has written, of 100 read.",
+	"kafka_log_logcleaner_max_clean_time_secs":    "Duration of the last cleaning.",
+
+	"kafka_log_logcleaner_max_buffer_utilization_percent": "Use of the map of keys by the last cleaning.",
+	"kafka_log_logcleaner_max_compaction_delay_secs":      "Longest excess of a log over max.compaction.lag.ms.",
+	"kafka_log_logcleanermanager_max_dirty_percent":       "Dirty share of the dirtiest log that waits.",
+	"kafka_log_logcleanermanager_time_since_last_run_ms":  "Time since the cleaner last looked for a log.",
+
+	"kafka_log_logcleanermanager_uncleanable_partitions_count": "Logs whose compaction has failed.",
+	"kafka_log_logcleanermanager_uncleanable_bytes":            "Dirty bytes of the logs whose compaction has failed.",
+
 	"kafka_log_logmanager_offlinelogdirectorycount": "Log directories that have failed.",
 
 	"kafka_server_replicamanager_partitioncount":            "Replicas on this broker.",

@@ -32,7 +32,7 @@ type metric struct {
 }
 
 // fixedLabels are the labels whose values do not depend on the cluster.
-var fixedLabels = []string{"quantile", "phase", "state", "result", "protocol", "ack_type", "cause"}
+var fixedLabels = []string{"quantile", "phase", "state", "result", "protocol", "ack_type", "cause", "work"}
 
 // ofClients stands for all metrics that clients send (KIP-714).
 const ofClients = "org_apache_kafka_*"
