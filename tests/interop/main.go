@@ -158,6 +158,7 @@ func (s *suite) all() {
 	s.controller()
 	s.features()
 	s.dynamicConfigs()
+	s.jmxExporter()
 	s.mixed()
 	s.tls()
 	s.groups()
