@@ -156,7 +156,7 @@ serviceAccount:
   name: "" # "" is the cluster's name with create, and otherwise "default"
   annotations: {} # such as eks.amazonaws.com/role-arn
 
-# For the nodes and the Jobs, as in a pod's spec.
+# For the nodes and the Jobs, as in a pod's spec. KAFKA_OPTS can name a rule file of the JMX exporter.
 extraEnv: []
 extraEnvFrom: []
 extraVolumes: []
