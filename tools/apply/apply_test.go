@@ -242,43 +242,41 @@ func TestQueueStartsWhereItIsDeclared(t *testing.T) {
 	s.expect("Applied 3 changes", "admin", file, "--execute")
 }
 
-func TestQueueWithWorkersIsCheckedFirst(t *testing.T) {
+func TestQueueWithWorkersGetsAnotherTopic(t *testing.T) {
 	s := start(t, 1)
+	s.CreateTopic("old", nil, []int32{1})
 	s.expect("Applied", "admin", "topics: [{name: a}]\nqueues: [{name: q, topics: a}]", "--execute")
 	s.Must(s.Client.ProduceSync(s.Ctx, &kgo.Record{Topic: "a"}).FirstErr())
 	worker := s.NewClient(kgo.ShareGroup("q"), kgo.ConsumeTopics("a"))
 	s.Must(worker.PollFetches(s.Ctx).Err())
 	before := s.export()
-	const file = "topics: [{name: a}, {name: b}]\nqueues: [{name: q, topics: [a, b]}]"
-	s.expect("f.yaml:2: the queue q has running workers", "admin", file, "--execute")
+	const skipping = "topics: [{name: b}]\nqueues: [{name: q, topics: [a, b, old], from: latest}]"
+	s.expect("f.yaml:2: the queue q has running workers", "admin", skipping, "--execute")
 	if after := s.export(); after != before {
 		t.Fatalf("the cluster has changed:\n%s", after)
 	}
-	worker.Close()
+	const file = "topics: [{name: a}, {name: b}]\nqueues: [{name: q, topics: [a, b]}]"
 	s.expect("Applied 2 changes", "admin", file, "--execute")
+	s.expect("No changes", "admin", file, "--check")
+	s.Must(s.Client.ProduceSync(s.Ctx, &kgo.Record{Topic: "b"}).FirstErr())
+	worker.Close()
+	s.Must(s.NewClient(kgo.ShareGroup("q"), kgo.ConsumeTopics("b")).PollFetches(s.Ctx).Err())
 }
 
 // The topic dlq.b stands for one that was deleted, and then created again without its setting.
-func TestExportWithoutDeadLetterTopicsCanBeApplied(t *testing.T) {
+func TestDeadLetterTopicsAreRepaired(t *testing.T) {
 	s := start(t, 1)
-	s.expect("Applied", "admin", `topics:
-- {name: jobs}
-- {name: dlq.a, config: {errors.deadletterqueue.group.enable: true}}
-- {name: dlq.b, config: {errors.deadletterqueue.group.enable: true}}
+	const file = `topics: [{name: jobs}]
 queues:
 - {name: a, topics: jobs, config: {errors.deadletterqueue.topic.name: dlq.a}}
-- {name: b, topics: jobs, config: {errors.deadletterqueue.topic.name: dlq.b}}`, "--execute")
-	complete := s.export()
+- {name: b, topics: jobs, config: {errors.deadletterqueue.topic.name: dlq.b}}`
+	s.expect("Applied", "admin", file, "--execute")
 	_, err := s.Admin.DeleteTopics(s.Ctx, "dlq.a", "dlq.b")
 	s.Must(err)
 	s.CreateTopic("dlq.b", nil, []int32{1})
-	exported := s.export()
-	s.expect("No changes", "admin", exported, "--prune=settings", "--scope=*")
-
-	empty := start(t, 1)
-	empty.expect("+ topic dlq.a\n", "admin", exported, "--execute")
-	empty.expect("No changes", "admin", exported, "--prune=settings", "--scope=*")
-	empty.expect("No changes", "admin", complete)
+	s.expect("differs by 5 changes", "admin", file, "--check")
+	s.expect("+ topic dlq.a\n", "admin", file, "--execute")
+	s.expect("No changes", "admin", s.export(), "--prune=settings", "--scope=*")
 }
 
 func TestFolderAsPeopleSaveIt(t *testing.T) {

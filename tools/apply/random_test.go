@@ -58,7 +58,8 @@ func (g generator) topicsAndQueues() string {
 			queues = append(queues, fmt.Sprintf("{name: %s, topics: [%s], config: {%s}}", name, commas(g.queues[name]), commas(settings)))
 		}
 	}
-	topics = append(topics, "{name: dlq.all, partitions: 1, replicas: 1, config: {errors.deadletterqueue.group.enable: true}}")
+	topics = append(topics, "{name: dlq.all, partitions: 1, replicas: 1, config: {cleanup.policy: delete, "+
+		"errors.deadletterqueue.group.enable: true, max.message.bytes: 2000000}}")
 	return fmt.Sprintf("topics: [%s]\nqueues: [%s]\n", commas(topics), commas(queues))
 }
 
@@ -104,7 +105,6 @@ func interrupt(p *plan.Plan, random *rand.Rand) {
 	shorten(&p.NewTopics, &left)
 	shorten(&p.GrownTopics, &left)
 	shorten(&p.TopicEdits, &left)
-	shorten(&p.QueueEdits, &left)
 	shorten(&p.Queues, &left)
 	shorten(&p.Quotas, &left)
 	shorten(&p.NewACLs, &left)

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/tools/admin"
 	"github.com/gregorbroker/gregor/tools/admin/config"
 	"github.com/gregorbroker/gregor/tools/admin/quota"
@@ -43,7 +44,7 @@ type step func(context.Context) error
 
 // validatedSteps returns the steps that honour validateOnly.
 func (s *sender) validatedSteps() []step {
-	return []step{s.createTopics, s.growTopics, s.editSettings, s.startQueues, s.setQuotas}
+	return []step{s.prepareQueues, s.createTopics, s.growTopics, s.editSettings, s.startQueues, s.setQuotas}
 }
 
 func (s *sender) record(at spec.Position, err error) {
@@ -124,11 +125,7 @@ func (s *sender) growTopics(ctx context.Context) error {
 }
 
 func (s *sender) editSettings(ctx context.Context) error {
-	ofQueues := s.plan.QueueEdits
-	if s.validateOnly { // startQueues validates new values, and names the broker's limit
-		ofQueues = slices.DeleteFunc(slices.Clone(ofQueues), func(e plan.Edit) bool { return len(e.Remove) == 0 })
-	}
-	for _, some := range slices.Concat(batches(s.plan.TopicEdits, editRecords), batches(ofQueues, editRecords)) {
+	for _, some := range batches(s.plan.TopicEdits, editRecords) {
 		var edits []config.Edit
 		for _, e := range some {
 			edits = append(edits, e.Edit)
@@ -148,19 +145,46 @@ func (s *sender) editSettings(ctx context.Context) error {
 	return nil
 }
 
-func (s *sender) startQueues(ctx context.Context) error {
+// prepareQueues precedes the creation of topics, because producers and workers may already wait for them.
+func (s *sender) prepareQueues(ctx context.Context) error {
 	for _, q := range s.plan.Queues {
-		c := share.Creation{Topics: q.Topics, Set: maps.Clone(q.Config), DryRun: s.validateOnly,
-			From: admin.Position{Earliest: q.From == "earliest"}, IsFromDefault: q.From == ""}
-		if s.validateOnly {
-			c.Topics = q.ExistingTopics
-		} else if len(c.Topics) == 0 {
+		if len(q.NewTopics) == 0 || s.validateOnly {
 			continue
 		}
-		_, err := share.Named(c.Run)(ctx, s.Client, q.Name)
-		s.record(q.At, err)
+		c := creationOf(q)
+		if !q.IsNew { // its workers must not get a dead-letter topic that does not exist yet
+			maps.DeleteFunc(c.Set, func(key, _ string) bool { return key != prop.ShareAutoOffsetReset.Name() })
+			c.Remove = nil
+		}
+		s.changeQueue(ctx, q, c)
 	}
 	return ctx.Err()
+}
+
+func (s *sender) startQueues(ctx context.Context) error {
+	for _, q := range s.plan.Queues {
+		c := creationOf(q)
+		c.DryRun = s.validateOnly
+		if len(q.NewTopics) > 0 && !s.validateOnly { // prepareQueues has started the other topics
+			c.Topics = q.NewTopics
+			c.FutureTopics = nil
+			c.From = admin.Position{Earliest: true}
+		}
+		s.changeQueue(ctx, q, c)
+	}
+	return ctx.Err()
+}
+
+func creationOf(q plan.QueueChange) *share.Creation {
+	return &share.Creation{
+		Topics: q.ExistingTopics, FutureTopics: q.NewTopics, Set: maps.Clone(q.Set), Remove: q.Remove,
+		From: admin.Position{Earliest: q.From == "earliest"}, IsFromDefault: q.From == "",
+	}
+}
+
+func (s *sender) changeQueue(ctx context.Context, q plan.QueueChange, c *share.Creation) {
+	_, err := share.Named(c.Run)(ctx, s.Client, q.Name)
+	s.record(q.At, err)
 }
 
 func (s *sender) setQuotas(ctx context.Context) error {

@@ -55,6 +55,7 @@ func (r *Run) readState(ctx context.Context, f *spec.File) (*plan.State, error) 
 	in := &reader{Run: r}
 	prunes := func(kind string) bool { return slices.Contains(r.Prune, kind) }
 	errs := []error{in.readTopics(ctx, plan.TopicNames(f)), in.readQueues(ctx, plan.QueueNames(f))}
+	in.readTopicDefaults(ctx, f)
 	if len(f.Users) > 0 || prunes(plan.Users) {
 		errs = append(errs, in.readUsers(ctx, f.Users))
 	}
@@ -128,6 +129,27 @@ func (r *reader) readTopics(ctx context.Context, names []string) error {
 	}
 	r.state.Topics = topics
 	return nil
+}
+
+// readTopicDefaults asks with the name of a missing topic, because a team may create only its own.
+func (r *reader) readTopicDefaults(ctx context.Context, f *spec.File) {
+	if !plan.NeedsTopicDefaults(f) {
+		return
+	}
+	declared := map[string]spec.Topic{}
+	for _, t := range f.Topics {
+		declared[t.Name] = t
+	}
+	for _, name := range plan.TopicNames(f) {
+		if _, exists := r.state.Topics[name]; exists || admin.IsInternalTopic(name) {
+			continue
+		}
+		t := declared[name]
+		probe := topic.Spec(name, int32(cmp.Or(t.Partitions, -1)), int16(cmp.Or(t.Replicas, -1)), nil)
+		answer, _ := topic.Create(ctx, r.Client, probe, topic.How{ValidateOnly: true}) // the plan works without them
+		r.state.TopicDefaults = topic.SettingsOf(answer)
+		return
+	}
 }
 
 func (r *reader) readQueues(ctx context.Context, names []string) error {

@@ -1,6 +1,7 @@
 package share
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -44,12 +45,16 @@ var SettingFlags = map[string]string{
 	"job-timeout": prop.GregorShareJobTimeoutMs.Name(),
 }
 
-// Creation is one run of gregor share create.
+// Creation creates or changes a queue, for gregor share create and gregor apply.
 type Creation struct {
 	Topics []string
-	From   admin.Position
-	Set    map[string]string
-	DryRun bool
+	// FutureTopics do not exist yet. The caller creates them and the dead-letter topic after this run, and then passes
+	// them to another run. The queue gets all their records, even if a worker is faster or the caller is interrupted.
+	FutureTopics []string
+	From         admin.Position
+	Set          map[string]string
+	Remove       []string // keys of settings
+	DryRun       bool
 	// IsFromDefault means that the user has not chosen From.
 	IsFromDefault bool
 
@@ -62,24 +67,31 @@ func (c *Creation) Run(ctx context.Context, cl *kgo.Client, g *Group) (*Created,
 	if err != nil {
 		return nil, err
 	}
-	c.addDefaults(g, own)
-	if err := c.addDispatch(ctx, g, own); err != nil {
-		return nil, err
-	}
-	// A repeated command must not skip the jobs that a worker would get.
-	skipsNothing := g.exists && c.IsFromDefault && own[prop.ShareAutoOffsetReset.Name()] == "earliest"
-	starts, err := c.missingStarts(ctx, cl, g, skipsNothing)
+	present, err := g.starts(ctx)
 	if err != nil {
 		return nil, err
 	}
-	out := &Created{Group: g.name, Result: "unchanged", Settings: maps.Clone(own), Started: starts, DryRun: c.DryRun}
+	c.addDefaults(own, len(present) == 0)
+	if err := c.addDispatch(ctx, g, own); err != nil {
+		return nil, err
+	}
+	out := &Created{Group: g.name, Result: "unchanged", Settings: maps.Clone(own), DryRun: c.DryRun}
 	maps.Copy(out.Settings, c.Set)
-	if order := out.Settings[SettingFlags["order"]]; (order == "" || order == "none") && (c.Set[SettingFlags["block-key"]] == "true" || c.Set[SettingFlags["records-per-key"]] != "") {
+	maps.DeleteFunc(out.Settings, func(key, _ string) bool { return slices.Contains(c.Remove, key) })
+	// A repeated command must not skip the jobs that a worker would get.
+	if g.exists && c.IsFromDefault && StartsAtBeginning(own) {
+		c.From = admin.Position{Earliest: true}
+	}
+	leavesToWorkers := c.From.Earliest && StartsAtBeginning(out.Settings)
+	if out.Started, err = c.missingStarts(ctx, cl, g, present, leavesToWorkers); err != nil {
+		return nil, err
+	}
+	if LacksOrder(c.Set, out.Settings) {
 		return nil, errors.New("--block-key and --records-per-key need an order; add --order key")
 	}
 	differs := !maps.Equal(own, out.Settings)
 	if differs {
-		if err := config.Validate(ctx, g.coordinator, g.resource(), c.Set); err != nil {
+		if err := config.Alter(ctx, g.coordinator, g.resource(), c.Set, c.Remove, true); err != nil {
 			return nil, explainLimit(ctx, g, out.Settings, err)
 		}
 	}
@@ -88,23 +100,63 @@ func (c *Creation) Run(ctx context.Context, cl *kgo.Client, g *Group) (*Created,
 			return nil, fmt.Errorf("dead-letter topic %s: %w", human.Text(name), err)
 		}
 	}
-	if differs && !c.DryRun {
-		if err := config.Change(ctx, g.coordinator, g.resource(), c.Set, nil); err != nil {
+	if !c.DryRun {
+		if err := c.store(ctx, g, out, differs, len(present) == 0); err != nil {
 			return nil, err
 		}
 	}
-	if len(starts) > 0 && !c.DryRun {
-		if err := g.setStarts(ctx, starts); err != nil {
-			return nil, err
-		}
-	}
-	c.Warnings = c.findWarnings(ctx, cl, out.Settings)
+	c.Warnings = append(c.Warnings, c.findWarnings(ctx, cl, out.Settings)...)
 	if !g.exists {
 		out.Result = "created"
-	} else if differs || out.LetterTopicResult != "" || len(starts) > 0 {
+	} else if differs || out.LetterTopicResult != "" || len(out.Started) > 0 {
 		out.Result = "changed"
 	}
 	return out, nil
+}
+
+// StartPending is the share.auto.offset.reset of a new queue until its start offsets are stored. It works like latest.
+// With earliest, a worker or a repeated run after an interruption would get all old records.
+const StartPending = "by_duration:PT0S"
+
+var offsetResetKey = prop.ShareAutoOffsetReset.Name()
+
+// store writes the settings and the offsets. Each state between its requests can be completed by a repeated run.
+func (c *Creation) store(ctx context.Context, g *Group, out *Created, differs, isNew bool) error {
+	skipsRecords := len(out.Started) > 0 && !c.From.Earliest
+	isPending := isNew && skipsRecords && StartsAtBeginning(c.Set)
+	if differs {
+		set := maps.Clone(c.Set)
+		if isPending {
+			set[offsetResetKey] = StartPending
+		}
+		if err := config.Change(ctx, g.coordinator, g.resource(), set, c.Remove); err != nil {
+			return err
+		}
+	}
+	if len(out.Started) == 0 {
+		return nil
+	}
+	err := g.setStarts(ctx, out.Started)
+	workerWasFaster := errors.Is(err, errHasMembers) && c.From.Earliest && StartsAtBeginning(out.Settings)
+	if workerWasFaster {
+		out.Started = []Start{}
+		return nil
+	}
+	if err != nil || !isPending {
+		return err
+	}
+	return config.Change(ctx, g.coordinator, g.resource(), map[string]string{offsetResetKey: c.Set[offsetResetKey]}, nil)
+}
+
+// StartsAtBeginning reports whether the workers of a queue with these settings get all records of a further topic.
+func StartsAtBeginning(settings map[string]string) bool {
+	return settings[offsetResetKey] == "earliest"
+}
+
+// LacksOrder reports whether a change sets a key that needs an order, although the resulting settings have none.
+func LacksOrder(set, result map[string]string) bool {
+	needsOrder := set[SettingFlags["block-key"]] == "true" || set[SettingFlags["records-per-key"]] != ""
+	return needsOrder && cmp.Or(result[SettingFlags["order"]], "none") == "none"
 }
 
 // Defaults are the settings that a new queue gets unless the user chooses other values.
@@ -116,14 +168,18 @@ var Defaults = map[string]string{
 }
 
 // addDefaults adds the settings for which a queue needs other defaults than Kafka's.
-func (c *Creation) addDefaults(g *Group, own map[string]string) {
+// A queue is new until it has offsets, because a worker that waits for its topic already creates the group.
+func (c *Creation) addDefaults(own map[string]string, isNew bool) {
 	unlessSet := func(key string) {
-		if own[key] == "" && c.Set[key] == "" {
+		isUnset := own[key] == "" || own[key] == StartPending
+		if isUnset && c.Set[key] == "" {
 			c.Set[key] = Defaults[key]
 		}
 	}
-	if !g.exists {
+	if isNew {
 		unlessSet(prop.ShareIsolationLevel.Name())
+	}
+	if isNew || len(c.FutureTopics) > 0 || own[offsetResetKey] == StartPending {
 		unlessSet(prop.ShareAutoOffsetReset.Name())
 	}
 	if c.Set[prop.ErrorsDeadletterqueueTopicName.Name()] != "" {
@@ -150,13 +206,16 @@ func (c *Creation) addDispatch(ctx context.Context, g *Group, own map[string]str
 	return nil
 }
 
-// missingStarts returns the start offsets for the partitions that have none.
-func (c *Creation) missingStarts(ctx context.Context, cl *kgo.Client, g *Group, skipsNothing bool) ([]Start, error) {
-	logs, err := resolve(ctx, cl, c.From, c.Topics...)
-	if err != nil {
-		return nil, err
+// missingStarts returns the start offsets for the partitions that have none. Brokers accept them only for a group
+// without members. If leavesToWorkers is set, the members start a further topic at the same offsets.
+func (c *Creation) missingStarts(
+	ctx context.Context, cl *kgo.Client, g *Group, has map[topicPartition]int64, leavesToWorkers bool,
+) ([]Start, error) {
+	out := []Start{}
+	if len(c.Topics) == 0 {
+		return out, nil
 	}
-	has, err := g.starts(ctx)
+	logs, err := resolve(ctx, cl, c.From, c.Topics...)
 	if err != nil {
 		return nil, err
 	}
@@ -164,15 +223,19 @@ func (c *Creation) missingStarts(ctx context.Context, cl *kgo.Client, g *Group, 
 	for tp := range has {
 		reads[tp.topic] = true
 	}
-	out := []Start{}
 	for _, r := range logs {
 		start, hasState := has[r.topicPartition]
 		switch {
 		case hasState && start >= 0, reads[r.topic] && g.hasMembers: // members start the partitions of their topics
 			continue
+		case g.hasMembers && leavesToWorkers:
+			reads[r.topic] = true
+			c.Warnings = append(c.Warnings, "the group has members, so it gets "+r.topic+
+				" from the beginning when they subscribe to it")
+			continue
 		case g.hasMembers:
 			return nil, fmt.Errorf("cannot add the topic %s: %w", r.topic, errHasMembers)
-		case skipsNothing, reads[r.topic] && !hasState:
+		case reads[r.topic] && !hasState:
 			r.at = r.start
 		default:
 			if err := r.checkOffset(c.From); err != nil {
@@ -187,6 +250,28 @@ func (c *Creation) missingStarts(ctx context.Context, cl *kgo.Client, g *Group, 
 // letterOverhead is the space, in bytes, that a dead-letter topic gets for the headers of a letter.
 const letterOverhead = 4096
 
+// defaultMaxMessageBytes is Kafka's default of max.message.bytes.
+const defaultMaxMessageBytes = 1<<20 + 12
+
+// LetterTopicSettings returns the settings of a new dead-letter topic. The arguments are the values of
+// max.message.bytes of the topics that its queues read; "" stands for one that the user may not read.
+func LetterTopicSettings(maxMessageBytes []string) map[string]string {
+	var largest int64
+	for _, text := range maxMessageBytes {
+		n, err := strconv.ParseInt(text, 10, 32)
+		if err != nil {
+			n = defaultMaxMessageBytes
+		}
+		largest = max(largest, n)
+	}
+	size := min(cmp.Or(largest, defaultMaxMessageBytes)+letterOverhead, math.MaxInt32)
+	return map[string]string{
+		prop.ErrorsDeadletterqueueGroupEnable.Name(): "true",
+		prop.CleanupPolicy.Name():                    "delete",
+		prop.MaxMessageBytes.Name():                  strconv.FormatInt(size, 10),
+	}
+}
+
 // prepareLetterTopic creates a dead-letter topic, or lets an existing topic take letters. It returns the value of
 // Created.LetterTopicResult.
 func (c *Creation) prepareLetterTopic(ctx context.Context, cl *kgo.Client, name string) (string, error) {
@@ -195,6 +280,9 @@ func (c *Creation) prepareLetterTopic(ctx context.Context, cl *kgo.Client, name 
 	}
 	if prefix := letterPrefix(ctx, cl); !strings.HasPrefix(name, prefix) {
 		return "", fmt.Errorf("the name must begin with %q, the brokers' %s", prefix, prop.ErrorsDeadletterqueueTopicNamePrefix.Name())
+	}
+	if len(c.FutureTopics) > 0 {
+		return "", nil
 	}
 	enable, of := prop.ErrorsDeadletterqueueGroupEnable.Name(), config.Resource{Kind: kmsg.ConfigResourceTypeTopic, Name: name}
 	values, err := config.Get(ctx, cl, of, false)
@@ -210,12 +298,14 @@ func (c *Creation) prepareLetterTopic(ctx context.Context, cl *kgo.Client, name 
 	case c.DryRun:
 		return "created", nil
 	}
-	largest := 0
+	var limits []string
 	for _, source := range c.Topics {
-		largest = max(largest, maxMessageBytes(ctx, cl, source))
+		limits = append(limits, strconv.Itoa(maxMessageBytes(ctx, cl, source)))
 	}
-	size := strconv.FormatInt(min(int64(largest)+letterOverhead, math.MaxInt32), 10)
-	set := map[string]*string{enable: new("true"), prop.CleanupPolicy.Name(): new("delete"), prop.MaxMessageBytes.Name(): &size}
+	set := map[string]*string{}
+	for key, value := range LetterTopicSettings(limits) {
+		set[key] = &value
+	}
 	_, err = topic.Create(ctx, cl, topic.Spec(name, -1, -1, set), topic.How{})
 	return "created", err
 }
@@ -242,5 +332,5 @@ func maxMessageBytes(ctx context.Context, cl *kgo.Client, name string) int {
 	if n, err := strconv.Atoi(values[prop.MaxMessageBytes.Name()]); err == nil {
 		return n
 	}
-	return 1<<20 + 12
+	return defaultMaxMessageBytes
 }

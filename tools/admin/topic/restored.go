@@ -57,11 +57,16 @@ func Defaults(ctx context.Context, cl *kgo.Client, name string) (map[string]stri
 	probe := kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: 1, ReplicationFactor: 1}
 	extensions.RestoreTag.Set(&probe.UnknownTags, extensions.Identity{ID: ids.TopicID([]byte("is never created")), Epoch: 1})
 	answer, err := Create(ctx, cl, probe, Restoring(true))
-	defaults := map[string]string{}
+	return SettingsOf(answer), err
+}
+
+// SettingsOf returns all settings of a topic that was created or validated.
+func SettingsOf(answer kmsg.CreateTopicsResponseTopic) map[string]string {
+	settings := map[string]string{}
 	for _, c := range answer.Configs {
 		if c.Value != nil {
-			defaults[c.Name] = *c.Value
+			settings[c.Name] = *c.Value
 		}
 	}
-	return defaults, err
+	return settings
 }

@@ -25,6 +25,9 @@ type State struct {
 	ACLs   []archive.ACL
 	Quotas []archive.Quota
 
+	// TopicDefaults are the settings that a new topic gets from the brokers. They may be unknown.
+	TopicDefaults map[string]string
+
 	LacksAuthorizer bool
 	// CallerOperations has bit n set if the brokers allow the caller operation n on the cluster.
 	CallerOperations int32
@@ -129,7 +132,7 @@ type Plan struct {
 	Warnings []string
 
 	NewTopics, GrownTopics []spec.Topic
-	TopicEdits, QueueEdits []Edit
+	TopicEdits             []Edit
 	Queues                 []QueueChange
 	Passwords              []Password
 	RemovedUsers           []string
@@ -145,10 +148,13 @@ type Edit struct {
 	config.Edit
 }
 
-// QueueChange is a queue that differs. Topics lists only those that it must begin to read.
+// QueueChange is a queue that differs.
 type QueueChange struct {
-	spec.Queue
-	ExistingTopics []string // among Topics
+	Edit
+	// ExistingTopics and NewTopics are those that the queue must begin to read. The plan creates the new ones.
+	ExistingTopics, NewTopics []string
+	From                      string // for ExistingTopics: earliest, latest or ""
+	IsNew                     bool   // the queue reads no topic yet
 }
 
 // Password sets all credentials of a user.
@@ -176,6 +182,7 @@ type planner struct {
 	file     *spec.File
 	state    *State
 	problems spec.Problems
+	implied  map[string]bool // the dead-letter topics that only a queue names
 	// protected contains the principals that the nodes or the caller may be.
 	protected map[string]bool
 	vital     map[string]bool // the principals with CLUSTER_ACTION
@@ -187,7 +194,7 @@ func Make(f *spec.File, s *State, o Options) (*Plan, error) {
 	if err := checkPruning(f, o); err != nil {
 		return nil, err
 	}
-	p := &planner{Options: o, file: withLetterTopics(f, s), state: s, protected: protectedPrincipals(s.ACLs, o.Caller)}
+	p := &planner{Options: o, file: f, state: s, protected: protectedPrincipals(s.ACLs, o.Caller)}
 	p.vital = transfer.VitalPrincipals(s.ACLs)
 	p.hasACL = map[string]bool{}
 	for _, a := range s.ACLs {
@@ -196,6 +203,7 @@ func Make(f *spec.File, s *State, o Options) (*Plan, error) {
 	for _, name := range f.Empty {
 		p.warn(name + " declares nothing: restore its entries, or leave it out")
 	}
+	p.addLetterTopics()
 	p.planTopics()
 	p.planQueues()
 	p.planUsers()

@@ -78,12 +78,17 @@ func TestTopicsAndQueues(t *testing.T) {
 		{"queues: [{name: q, topics: t}]", "~ queue q: share.isolation.level read_uncommitted -> read_committed"},
 		{"queues: [{name: q, topics: t, config: {gregor.share.order.max.records: 2}}]", "f:1: gregor.share.order.block.enable and…"},
 		{"queues: [{name: busy, topics: t, config: {share.delivery.count.limit: 3}}]", "+ queue busy: share.delivery.count.limit 3"},
-		{"{topics: [{name: new}], queues: [{name: busy, topics: [t, new]}]}", "f:1: the queue busy has running workers…"},
+		{"{topics: [{name: new}], queues: [{name: busy, topics: [t, new]}]}",
+			"+ topic new\n+ queue busy: topic new\n+ queue busy: share.auto.offset.reset earliest"},
+		{"queues: [{name: busy, topics: [t, lag]}]", "f:1: the queue busy has running workers…"},
 		{"queues: [{name: q, topics: none}]", "f:1: there is no topic none…"},
-		{"queues: [{name: q, topics: t, config: {errors.deadletterqueue.topic.name: kept}}]", "f:1: kept is no dead-letter topic…"},
-		{"queues: [{name: orphan, topics: t, config: {errors.deadletterqueue.topic.name: dlq.gone}}]", ""},
-		{"queues: [{name: orphan, topics: [t, lag], config: {errors.deadletterqueue.topic.name: dlq.gone}}]",
-			"+ topic dlq.gone\n+ topic dlq.gone: errors.deadletterqueue.group.enable true\n+ queue orphan: topic lag"},
+		{"queues: [{name: busy, topics: t, config: {errors.deadletterqueue.topic.name: kept}}]", // its retention stays
+			"+ topic kept: errors.deadletterqueue.group.enable true\n+ queue busy: errors.deadletterqueue.topic.name kept"},
+		{"queues: [{name: q, topics: t, config: {errors.deadletterqueue.topic.name: t}}]", "f:1: the queue reads its…"},
+		{`{topics: [{name: t, config: {max.message.bytes: 3000000}}],
+		  queues: [{name: orphan, topics: t, config: {errors.deadletterqueue.topic.name: dlq.gone}}]}`,
+			"+ topic t: max.message.bytes 3000000\n+ topic dlq.gone\n+ topic dlq.gone: cleanup.policy delete\n" +
+				"+ topic dlq.gone: errors.deadletterqueue.group.enable true\n+ topic dlq.gone: max.message.bytes 3004096"},
 	} {
 		expect(t, c[0], outcome(parse(t, c[0]), s, Options{Prune: []string{Settings}, Scope: []string{Everything}}), c[1])
 	}

@@ -79,7 +79,8 @@ func (p *planner) planSettings(r resource, wanted map[string]string) Edit {
 		p.show(r.change(action, key, &value))
 	}
 	isInternal := r.kind == topicKind && admin.IsInternalTopic(r.name) // the brokers have set keys such as cleanup.policy
-	if isInternal || !p.prunes(Settings, r.name) {
+	isImplied := r.kind == topicKind && p.implied[r.name]
+	if isInternal || isImplied || !p.prunes(Settings, r.name) {
 		return edit
 	}
 	for _, key := range slices.Sorted(maps.Keys(r.present.Own)) {

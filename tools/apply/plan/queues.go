@@ -1,0 +1,104 @@
+package plan
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/gregorbroker/gregor/protocol/configs/prop"
+	"github.com/gregorbroker/gregor/tools/admin/share"
+	"github.com/gregorbroker/gregor/tools/apply/spec"
+)
+
+var offsetResetKey = prop.ShareAutoOffsetReset.Name()
+
+func (p *planner) planQueues() {
+	isDeclared := map[string]bool{}
+	for _, t := range p.file.Topics {
+		isDeclared[t.Name] = true
+	}
+	for _, q := range p.file.Queues {
+		p.planQueue(q, isDeclared)
+	}
+}
+
+func (p *planner) planQueue(q spec.Queue, isDeclared map[string]bool) {
+	present := p.state.Queues[q.Name]
+	change := QueueChange{From: q.From, IsNew: len(present.Topics) == 0}
+	// An interrupted run leaves the settings without offsets. It has created the topics after the settings.
+	mayBeInterrupted := change.IsNew && q.From == "" && share.StartsAtBeginning(present.Own)
+	if mayBeInterrupted {
+		change.From = "earliest"
+	}
+	for _, topic := range q.Topics {
+		_, exists := p.state.Topics[topic]
+		switch {
+		case slices.Contains(present.Topics, topic):
+			continue
+		case !exists && !isDeclared[topic]:
+			p.problems.Add(q.At.Of("topics"), "there is no topic %s: declare it under topics", topic)
+		case !exists:
+			change.NewTopics = append(change.NewTopics, topic)
+		case present.HasWorkers && share.StartsAtBeginning(present.Own) && change.From != "latest":
+			p.warn(q.At.Sprintf("the queue %s gets %s from the beginning when its workers subscribe to it",
+				q.Name, topic))
+			continue
+		default:
+			change.ExistingTopics = append(change.ExistingTopics, topic)
+		}
+		p.show(Change{Action: Add, Kind: "queue", Name: q.Name, Key: "topic", New: topic})
+	}
+	if mayBeInterrupted && len(change.ExistingTopics) > 0 {
+		p.warn(q.At.Sprintf(`the queue %s gets the existing records, because it already has %s=earliest: `+
+			`"from: latest" skips them`, q.Name, offsetResetKey))
+	}
+	r := resource{kind: queueKind, name: q.Name, at: q.At, present: present.Settings, isNew: change.IsNew}
+	change.Edit = p.planSettings(r, p.withQueueDefaults(q, change, present.Own))
+	result := map[string]string{}
+	maps.Copy(result, present.Own)
+	maps.Copy(result, change.Set)
+	if share.LacksOrder(change.Set, result) { // package share would name the flags of its command
+		p.problems.Add(q.At, `%s and %s need an order: add "%s: key"`,
+			prop.GregorShareOrderBlockEnable.Name(), prop.GregorShareOrderMaxRecords.Name(),
+			prop.GregorShareOrder.Name())
+	}
+	if present.HasWorkers {
+		p.checkWorkers(q, change, result)
+	}
+	if !change.isEmpty() || len(change.ExistingTopics)+len(change.NewTopics) > 0 {
+		p.Queues = append(p.Queues, change)
+	}
+}
+
+// checkWorkers rejects a topic that the running workers would start elsewhere than declared.
+// Brokers set start offsets only for a group without members.
+func (p *planner) checkWorkers(q spec.Queue, change QueueChange, settings map[string]string) {
+	startsAtBeginning := share.StartsAtBeginning(settings) || change.IsNew && settings[offsetResetKey] == ""
+	var topics []string
+	if !startsAtBeginning || change.From != "earliest" {
+		topics = change.ExistingTopics
+	}
+	if !startsAtBeginning {
+		topics = slices.Concat(topics, change.NewTopics)
+	}
+	if len(topics) > 0 {
+		p.problems.Add(q.At.Of("topics"), "the queue %s has running workers, which could not start %s as declared: "+
+			`stop them, or write "from: earliest" and set "%s: earliest"`, q.Name, topics[0], offsetResetKey)
+	}
+}
+
+// withQueueDefaults makes pruning return to the defaults of a queue. Kafka's defaults would deliver aborted records.
+// It also shows the share.auto.offset.reset that package share gives an existing queue.
+func (p *planner) withQueueDefaults(q spec.Queue, change QueueChange, own map[string]string) map[string]string {
+	wanted := map[string]string{}
+	needsReset := !change.IsNew && len(change.NewTopics) > 0 && own[offsetResetKey] == ""
+	if needsReset || own[offsetResetKey] == share.StartPending {
+		wanted[offsetResetKey] = share.Defaults[offsetResetKey]
+	}
+	for key, value := range share.Defaults {
+		if own[key] != "" && p.prunes(Settings, q.Name) {
+			wanted[key] = value
+		}
+	}
+	maps.Copy(wanted, q.Config)
+	return wanted
+}
