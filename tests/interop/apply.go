@@ -60,7 +60,7 @@ func applyToKafka(t *c) {
 		m.awaitSuccess(kafka, append(args, "--check"))
 		exported := m.runAt(kafka, "export")
 		before, after, _ := strings.Cut(file, "acls:")
-		if !strings.HasPrefix(exported, before+"users:") || !strings.HasSuffix(exported, "acls:"+after) {
+		if !strings.Contains(exported, "\n"+before+"users:") || !strings.HasSuffix(exported, "acls:"+after) {
 			t.fatalf("the export differs from the file:\n%s", exported)
 		}
 	}

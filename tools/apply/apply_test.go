@@ -279,6 +279,18 @@ queues:
 	s.expect("No changes", "admin", s.export(), "--prune=settings", "--scope=*")
 }
 
+func TestExportCarriesTheRetentionOfTheBrokers(t *testing.T) {
+	old := start(t, 1)
+	_, err := old.Admin.AlterBrokerConfigs(old.Ctx, []kadm.AlterConfig{{Name: "log.retention.ms", Value: new("-1")}})
+	old.Must(err)
+	old.CreateTopic("ledger", nil, []int32{1})
+	exported := old.export()
+	old.expect("No changes", "admin", exported, "--check", "--prune=settings", "--scope=*")
+	s := start(t, 1)
+	s.expect("+ topic ledger: retention.ms -1\n", "admin", exported, "--execute")
+	s.expect("No changes", "admin", exported, "--check", "--prune=settings", "--scope=*")
+}
+
 func TestFolderAsPeopleSaveIt(t *testing.T) {
 	dir := t.TempDir()
 	save(t, dir, "a.YML", "\ufefftopics:\r\n- name: a\r\n")

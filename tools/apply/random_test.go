@@ -128,6 +128,7 @@ func shorten[T any](list *[]T, left *int) {
 // sameEntries ignores the order of entries, and what an export never contains.
 var sameEntries = cmp.Options{
 	cmpopts.IgnoreTypes(spec.Position{}), cmpopts.IgnoreFields(spec.User{}, "PasswordFile", "Password"),
+	cmpopts.IgnoreFields(spec.Topic{}, "Defaults"),
 	cmpopts.SortSlices(func(a, b spec.Topic) bool { return a.Name < b.Name }),
 	cmpopts.SortSlices(func(a, b spec.User) bool { return a.Name < b.Name }),
 	cmpopts.SortSlices(func(a, b spec.ACL) bool { return fmt.Sprint(a.Bindings()) < fmt.Sprint(b.Bindings()) }),

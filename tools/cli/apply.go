@@ -186,7 +186,8 @@ func ExportCommand() *cobra.Command {
 	var o Options
 	cmd := &cobra.Command{
 		Use: "export", Short: "Print the cluster as a file for gregor apply", Args: command.NoArgs,
-		Long: `Prints the topics, queues, users, ACLs and quotas as YAML, without passwords, defaults and internal topics.
+		Long: `Prints the topics, queues, users, ACLs and quotas as YAML, without passwords and internal topics.
+The section topicDefaults has the brokers' values of the settings that decide what a topic keeps and accepts.
 
 Brokers hide the topics and queues that the user may not describe. After an error, nothing is printed.`,
 		Example: "  gregor export -b broker:9092 > cluster.yaml",

@@ -18,13 +18,17 @@ import (
 const resourcesPerRequest = 500
 
 // inheritedKeys decide which records a topic keeps and accepts. They are copied even if the topic has them from the brokers,
-// because those of another cluster may have other values.
+// because those of another cluster may have other values. Backups, the mirror and gregor export use this list,
+// so a new setting of that kind belongs here.
 var inheritedKeys = []string{
 	prop.CleanupPolicy.Name(), prop.RetentionMs.Name(), prop.RetentionBytes.Name(), prop.DeleteRetentionMs.Name(),
 	prop.MinCompactionLagMs.Name(), prop.MaxMessageBytes.Name(), prop.MessageTimestampType.Name(),
 	prop.MessageTimestampBeforeMaxMs.Name(), prop.MessageTimestampAfterMaxMs.Name(), timestampDifference,
 	prop.MaxCompactionLagMs.Name(), prop.MinInsyncReplicas.Name(), prop.UncleanLeaderElectionEnable.Name(),
 }
+
+// IsInheritedKey reports whether a copy of a topic gets the brokers' value of a key.
+func IsInheritedKey(key string) bool { return slices.Contains(inheritedKeys, key) }
 
 // Settings are those of one topic or group.
 type Settings struct {
@@ -73,7 +77,7 @@ func settingsOf(r *kmsg.DescribeConfigsResponseResource) Settings {
 		case c.Value == nil:
 		case c.Source == kmsg.ConfigSourceDynamicTopicConfig || c.Source == kmsg.ConfigSourceGroupConfig:
 			s.Own[c.Name] = *c.Value
-		case slices.Contains(inheritedKeys, c.Name):
+		case IsInheritedKey(c.Name):
 			s.Inherited[c.Name] = *c.Value
 		default:
 			s.Tuning[c.Name] = *c.Value

@@ -10,15 +10,18 @@ import (
 	"github.com/gregorbroker/gregor/tools/transfer/archive"
 )
 
-// Export returns a sorted file whose plan for this state is empty, also with pruning.
+// Export returns a sorted file whose plan for this state is empty, also with pruning,
+// unless the cluster needs a repair.
 func Export(s *State) (*spec.File, error) {
 	acls, err := spec.ACLsOf(s.ACLs)
 	if err != nil {
 		return nil, err
 	}
 	f := &spec.File{Topics: []spec.Topic{}, Queues: []spec.Queue{}, Users: []spec.User{}, ACLs: acls, Quotas: exportQuotas(s.Quotas)}
+	f.TopicDefaults = map[string]string{}
 	for _, name := range slices.Sorted(maps.Keys(s.Topics)) {
 		t := s.Topics[name]
+		maps.Copy(f.TopicDefaults, t.Inherited)
 		f.Topics = append(f.Topics, spec.Topic{Name: name, Partitions: t.Partitions, Replicas: t.Replicas, Config: exportSettings(t.Own)})
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.Queues)) {
@@ -40,7 +43,7 @@ func exportSettings(own map[string]string) map[string]string {
 	out := maps.Clone(own)
 	maps.DeleteFunc(out, func(key, value string) bool {
 		isQueueDefault := value != "" && value == share.Defaults[key]
-		return isQueueDefault || slices.Contains(temporaryKeys, key)
+		return isQueueDefault || value == share.StartPending || slices.Contains(temporaryKeys, key)
 	})
 	return out
 }

@@ -19,11 +19,9 @@ var (
 	maxBytesKey     = prop.MaxMessageBytes.Name()
 )
 
-// addLetterTopics replaces the file by a copy that declares each dead-letter topic as gregor share create leaves it.
+// addLetterTopics declares each dead-letter topic as gregor share create leaves it.
 func (p *planner) addLetterTopics() {
-	f := *p.file
-	f.Topics = slices.Clone(f.Topics)
-	p.file = &f
+	f := p.file
 	p.implied = map[string]bool{}
 	indexOf := map[string]int{}
 	for i, t := range f.Topics {
@@ -87,7 +85,7 @@ func (p *planner) completeLetterTopic(t *spec.Topic, sourceLimits []string) {
 // maxMessageBytes returns the limit that a topic has after the plan, or "" if it is not known.
 func (p *planner) maxMessageBytes(t spec.Topic) string {
 	present := p.state.Topics[t.Name]
-	text := cmp.Or(t.Config[maxBytesKey], present.Own[maxBytesKey],
+	text := cmp.Or(t.Config[maxBytesKey], present.Own[maxBytesKey], t.Defaults[maxBytesKey],
 		present.Inherited[maxBytesKey], p.state.TopicDefaults[maxBytesKey])
 	value, _ := canonical(configs.Topic, maxBytesKey, text) // the topic reports the error
 	return value

@@ -194,7 +194,9 @@ func Make(f *spec.File, s *State, o Options) (*Plan, error) {
 	if err := checkPruning(f, o); err != nil {
 		return nil, err
 	}
-	p := &planner{Options: o, file: f, state: s, protected: protectedPrincipals(s.ACLs, o.Caller)}
+	completed := *f // gets what the file implies
+	completed.Topics = slices.Clone(f.Topics)
+	p := &planner{Options: o, file: &completed, state: s, protected: protectedPrincipals(s.ACLs, o.Caller)}
 	p.vital = transfer.VitalPrincipals(s.ACLs)
 	p.hasACL = map[string]bool{}
 	for _, a := range s.ACLs {
@@ -204,6 +206,7 @@ func Make(f *spec.File, s *State, o Options) (*Plan, error) {
 		p.warn(name + " declares nothing: restore its entries, or leave it out")
 	}
 	p.addLetterTopics()
+	p.addTopicDefaults()
 	p.planTopics()
 	p.planQueues()
 	p.planUsers()

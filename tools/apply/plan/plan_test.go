@@ -97,6 +97,26 @@ func TestTopicsAndQueues(t *testing.T) {
 	expect(t, "another scope", outcome(f, s, Options{Prune: []string{Settings}, Scope: []string{"shop."}}), "")
 }
 
+func TestTopicDefaultsAreSetWhereTheBrokersDiffer(t *testing.T) {
+	brokers := map[string]string{"retention.ms": "5", "retention.bytes": "-1", "min.insync.replicas": "2"}
+	s := &State{TopicDefaults: brokers, Topics: map[string]Topic{
+		"plain": {Settings: transfer.Settings{Inherited: brokers}},
+		"own":   {Settings: transfer.Settings{Own: map[string]string{"retention.ms": "7"}}},
+	}}
+	const all = "topicDefaults: {retention.ms: -1, retention.bytes: -1, min.insync.replicas: 1}\n"
+	for _, c := range [][2]string{
+		{all + "topics: [{name: new}]", "+ topic new\n+ topic new: retention.ms -1"},
+		{all + "topics: [{name: new, config: {retention.ms: 9}}]", "+ topic new\n+ topic new: retention.ms 9"},
+		{all + "topics: [{name: plain}]", "+ topic plain: retention.ms -1"},
+		{all + "---\ntopics: [{name: plain}]", ""},
+		{"topicDefaults: {retention.ms: -1}\ntopics: [{name: own}]", ""},
+	} {
+		expect(t, c[0], outcome(parse(t, c[0]), s, Options{}), c[1])
+	}
+	f := parse(t, "topicDefaults: {retention.ms: 7}\ntopics: [{name: own}]")
+	expect(t, "pruned", outcome(f, s, Options{Prune: []string{Settings}, Scope: []string{Everything}}), "")
+}
+
 func TestInternalTopicsOnlyGetSettings(t *testing.T) {
 	compacted := transfer.Settings{Own: map[string]string{"cleanup.policy": "compact"}}
 	s := &State{Topics: map[string]Topic{"__consumer_offsets": {50, 3, compacted}}}

@@ -27,7 +27,8 @@ func TopicNames(f *spec.File) []string {
 
 // NeedsTopicDefaults reports whether a plan for the file depends on State.TopicDefaults.
 func NeedsTopicDefaults(f *spec.File) bool {
-	return slices.ContainsFunc(f.Queues, func(q spec.Queue) bool { return q.Config[letterTopicKey] != "" })
+	return slices.ContainsFunc(f.Queues, func(q spec.Queue) bool { return q.Config[letterTopicKey] != "" }) ||
+		slices.ContainsFunc(f.Topics, func(t spec.Topic) bool { return len(t.Defaults) > 0 })
 }
 
 // QueueNames returns the queues that a plan for the file must read.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/sasl"
+	"github.com/gregorbroker/gregor/tools/admin/config"
 	"github.com/gregorbroker/gregor/tools/transfer"
 	"github.com/gregorbroker/gregor/tools/transfer/archive"
 )
@@ -44,8 +45,9 @@ func Parse(sources ...Source) (*File, error) {
 			e := p.entryOf(root)
 			// As in Docker Compose, a key with x- only holds anchors.
 			e.keys = slices.DeleteFunc(e.keys, func(key string) bool { return strings.HasPrefix(key, "x-") })
-			e.allow("topics", "queues", "users", "acls", "quotas")
-			f.Topics = appendSection(f.Topics, e, "topics", parseTopic)
+			e.allow("topics", "queues", "users", "acls", "quotas", "topicDefaults")
+			defaults := parseTopicDefaults(e)
+			f.Topics = appendSection(f.Topics, e, "topics", func(e *entry) Topic { return parseTopic(e, defaults) })
 			f.Queues = appendSection(f.Queues, e, "queues", parseQueue)
 			f.Users = appendSection(f.Users, e, "users", parseUser)
 			f.ACLs = appendSection(f.ACLs, e, "acls", parseACL)
@@ -87,12 +89,14 @@ func (e *entry) declare(what string) {
 	}
 }
 
-func (e *entry) config() map[string]string {
+func (e *entry) config() map[string]string { return e.settings("config") }
+
+func (e *entry) settings(section string) map[string]string {
 	out := map[string]string{}
-	if e.values["config"] == nil {
+	if e.values[section] == nil {
 		return out
 	}
-	settings := e.parser.entryOf(e.values["config"])
+	settings := e.parser.entryOf(e.values[section])
 	for _, key := range settings.keys {
 		out[key] = strings.Join(settings.texts(key), ",")
 		if settings.values[key].Tag == "!!float" {
@@ -113,10 +117,31 @@ func withoutExponent(text string) string {
 	return strconv.FormatFloat(n, 'f', -1, 64)
 }
 
-func parseTopic(e *entry) Topic {
+// parseTopicDefaults returns plain values, or nil without the section.
+func parseTopicDefaults(root *entry) map[string]string {
+	defaults := root.settings("topicDefaults")
+	for _, key := range slices.Sorted(maps.Keys(defaults)) {
+		value, err := config.PlainValue(key, defaults[key])
+		if def, isKnown := configs.Lookup(configs.Topic, key); isKnown && err == nil {
+			_, err = def.Parse(value)
+		}
+		if !transfer.IsInheritedKey(key) {
+			root.fail(key, "topicDefaults cannot have %s: write it in the config of a topic", printable(key))
+		} else if err != nil {
+			root.fail(key, "%v", err)
+		}
+		defaults[key] = value
+	}
+	if len(defaults) == 0 {
+		return nil
+	}
+	return defaults
+}
+
+func parseTopic(e *entry, defaults map[string]string) Topic {
 	e.allow("name", "partitions", "replicas", "config")
 	e.require("name")
-	t := Topic{At: e.at, Name: e.text("name"), Config: e.config(),
+	t := Topic{At: e.at, Name: e.text("name"), Config: e.config(), Defaults: defaults,
 		Partitions: e.count("partitions", math.MaxInt32), Replicas: e.count("replicas", math.MaxInt16)}
 	if configs.CheckTopicName(t.Name) != nil {
 		e.fail("name", "%q is no name for a topic: use up to %d letters, digits, '.', '_' and '-'", t.Name, configs.MaxTopicName)

@@ -21,6 +21,9 @@ import (
 // File is the content of one or more files. A list is nil if no file has that section.
 // The names of the keys must not change, because users' files contain them.
 type File struct {
+	// TopicDefaults is only written. Parse stores the section in each Topic.
+	TopicDefaults map[string]string `json:"topicDefaults,omitempty" yaml:"topicDefaults,omitempty"`
+
 	Topics []Topic `json:"topics" yaml:"topics"`
 	Queues []Queue `json:"queues" yaml:"queues"`
 	Users  []User  `json:"users" yaml:"users"`
@@ -37,6 +40,8 @@ type Topic struct {
 	Partitions int               `json:"partitions,omitempty" yaml:"partitions,omitempty"`
 	Replicas   int               `json:"replicas,omitempty" yaml:"replicas,omitempty"`
 	Config     map[string]string `json:"config,omitempty" yaml:"config,omitempty"`
+	// Defaults is the section topicDefaults of the topic's file. Several topics share the map.
+	Defaults map[string]string `json:"-" yaml:"-"`
 }
 
 // Queue is a share group.

@@ -55,8 +55,10 @@ func (s *setup) load(paths []string) (err error) {
 func (s *setup) fitTopic(t *spec.Topic) {
 	t.Replicas = min(t.Replicas, s.Nodes)
 	minInSync := prop.MinInsyncReplicas.Name()
-	if n, err := strconv.Atoi(t.Config[minInSync]); err == nil && n > s.Nodes {
-		t.Config[minInSync] = strconv.Itoa(s.Nodes)
+	for _, settings := range []map[string]string{t.Config, t.Defaults} {
+		if n, err := strconv.Atoi(settings[minInSync]); err == nil && n > s.Nodes {
+			settings[minInSync] = strconv.Itoa(s.Nodes)
+		}
 	}
 	if s.Properties[prop.GregorRemoteStorageURL.Name()] == "" {
 		delete(t.Config, prop.RemoteStorageEnable.Name())
