@@ -22,7 +22,6 @@ import (
 	"github.com/gregorbroker/gregor/tools/apply/plan"
 	"github.com/gregorbroker/gregor/tools/apply/spec"
 	"github.com/gregorbroker/gregor/tools/transfer"
-	"github.com/gregorbroker/gregor/tools/transfer/archive"
 )
 
 // saltPrefix precedes the random part of each salt that this package stores. Other tools choose a new salt with a new
@@ -32,7 +31,7 @@ const saltPrefix = "apply1"
 // usersPerRequest is far below the records that a controller writes for one request.
 const usersPerRequest = 1000
 
-func mechanismOf(c archive.Credential) string { return kadm.ScramMechanism(c.Mechanism).String() }
+func mechanismOf(c user.StoredCredential) string { return kadm.ScramMechanism(c.Mechanism).String() }
 
 func (r *reader) readUsers(ctx context.Context, declared []spec.User) error {
 	stored, err := transfer.Users(ctx, r.Client)
@@ -67,7 +66,7 @@ func (r *reader) readUsers(ctx context.Context, declared []spec.User) error {
 }
 
 // compare reports whether a password authenticates with one mechanism. A valid second password counts, as in a login.
-func (r *reader) compare(ctx context.Context, c archive.Credential, second []archive.Credential, password string) (_ plan.Comparison, salt []byte, _ error) {
+func (r *reader) compare(ctx context.Context, c user.StoredCredential, second []user.StoredCredential, password string) (_ plan.Comparison, salt []byte, _ error) {
 	if password == "" {
 		return plan.Unknown, nil, nil
 	}
@@ -76,7 +75,7 @@ func (r *reader) compare(ctx context.Context, c archive.Credential, second []arc
 	}
 	hash := sasl.Hashes[mechanismOf(c)]
 	_, _, salt, _ = extensions.ScramKeys(c.Keys).Split(hash.Size())
-	for _, candidate := range append([]archive.Credential{c}, second...) {
+	for _, candidate := range append([]user.StoredCredential{c}, second...) {
 		stored, server, _, _ := extensions.ScramKeys(candidate.Keys).Split(hash.Size())
 		if hash.Matches(sasl.Credential{Salt: salt, StoredKey: stored, ServerKey: server, Iterations: int(c.Iterations)}, password) {
 			return plan.Same, salt, nil
@@ -86,7 +85,7 @@ func (r *reader) compare(ctx context.Context, c archive.Credential, second []arc
 }
 
 // tryLogin authenticates as the user, on the caller's listener. SCRAM does not send the password.
-func (r *reader) tryLogin(ctx context.Context, c archive.Credential, password string) (_ plan.Comparison, salt []byte, _ error) {
+func (r *reader) tryLogin(ctx context.Context, c user.StoredCredential, password string) (_ plan.Comparison, salt []byte, _ error) {
 	dialer := *r.Dialer
 	if dialer.Security == nil || dialer.Security.Login == nil {
 		return plan.Unknown, nil, nil
@@ -141,18 +140,12 @@ func (s *sender) setPasswords(ctx context.Context, all []plan.Password) error {
 }
 
 func (s *sender) setCredentials(ctx context.Context, mechanism string, list []plan.Password) error {
-	var upserts []kadm.UpsertSCRAM
+	var passwords []user.Password
 	for _, p := range list {
-		salt := []byte(saltPrefix + rand.Text())
-		iterations := p.Iterations[mechanism]
-		salted, err := sasl.Hashes[mechanism].SaltPassword(string(p.Password), salt, int(iterations))
-		if err != nil {
-			return err
-		}
-		upserts = append(upserts, kadm.UpsertSCRAM{User: p.Name, Mechanism: user.Mechanisms[mechanism],
-			Iterations: iterations, Salt: salt, SaltedPassword: salted})
+		passwords = append(passwords, user.Password{User: p.Name, Text: string(p.Password),
+			Iterations: p.Iterations[mechanism], SaltPrefix: saltPrefix})
 	}
-	results, err := user.Alter(ctx, s.Client, nil, upserts)
+	results, err := user.SetPasswords(ctx, s.Client, mechanism, passwords)
 	if err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/tools/admin"
+	"github.com/gregorbroker/gregor/tools/admin/acl"
 	"github.com/gregorbroker/gregor/tools/admin/config"
 	"github.com/gregorbroker/gregor/tools/admin/quota"
 	"github.com/gregorbroker/gregor/tools/admin/share"
@@ -199,11 +200,7 @@ func (s *sender) setQuotas(ctx context.Context) error {
 }
 
 func (s *sender) addACLs(ctx context.Context) error {
-	if len(s.plan.NewACLs) == 0 {
-		return nil
-	}
-	_, err := transfer.AddACLs(ctx, s.Client, s.plan.NewACLs, true)
-	return during("add ACLs", err)
+	return during("add ACLs", acl.AddAll(ctx, s.Client, s.plan.NewACLs))
 }
 
 func (s *sender) removeUsers(ctx context.Context) error {
@@ -225,5 +222,5 @@ func (s *sender) removeQuotas(ctx context.Context) error {
 }
 
 func (s *sender) removeACLs(ctx context.Context) error {
-	return during("remove ACLs", transfer.RemoveACLs(ctx, s.Client, s.plan.RemovedACLs))
+	return during("remove ACLs", acl.RemoveAll(ctx, s.Client, s.plan.RemovedACLs))
 }

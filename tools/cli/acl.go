@@ -141,7 +141,7 @@ func aclRemovalFilters(r *aclResources, permission, principal string, operations
 			return nil, human.Usage("--permission %s: write allow, deny or any", permission)
 		}
 		for _, text := range operations {
-			if f.Operation, err = kmsg.ParseACLOperation(text); err != nil {
+			if f.Operation, err = acl.ParseOperation(text); err != nil {
 				return nil, human.AsUsage(err)
 			}
 			out = append(out, f)

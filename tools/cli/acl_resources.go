@@ -114,9 +114,9 @@ func (r *aclResources) entries(permission kmsg.ACLPermissionType, principal stri
 	}
 	var operations []kmsg.ACLOperation
 	for _, word := range words {
-		op, err := kmsg.ParseACLOperation(word)
+		op, err := acl.ParseOperation(word)
 		if err != nil {
-			return nil, human.Usage("%s is no operation: write all, read, write, create, delete, alter, describe, alter-configs, describe-configs, cluster-action or idempotent-write", word)
+			return nil, human.AsUsage(err)
 		}
 		if !slices.ContainsFunc(list, func(one acl.Resource) bool { return fits(one, op) }) {
 			return nil, human.Usage("none of these resources has the operation %s; leave it out", word)
@@ -132,7 +132,12 @@ func (r *aclResources) entries(permission kmsg.ACLPermissionType, principal stri
 			}
 		}
 		if len(out) == before {
-			return nil, human.Usage("--%s has none of these operations: add one of %s", aclWord(one.Type.String()), aclWord(human.Join(acl.OperationsOn(one.Type), ", ")))
+			var fitting []string
+			for _, op := range acl.OperationsOn(one.Type) {
+				fitting = append(fitting, acl.OperationWord(op))
+			}
+			return nil, human.Usage("--%s has none of these operations: add one of %s",
+				aclWord(one.Type.String()), strings.Join(fitting, ", "))
 		}
 	}
 	return out, nil

@@ -130,7 +130,7 @@ func (c *call) operations(kind kmsg.ACLResourceType) ([]kmsg.ACLOperation, error
 			names = []string{"all"}
 		}
 		for _, name := range names {
-			o, err := kmsg.ParseACLOperation(strings.TrimSpace(name))
+			o, err := acl.ParseOperation(strings.TrimSpace(name))
 			if err != nil {
 				return nil, usage("ResourceType %v does not support the operation %s", kind, name)
 			}
@@ -265,7 +265,7 @@ func addACLs(ctx context.Context, c *call, cl kmsg.Requestor, resources []aclRes
 		}
 		var lines []string
 		wanted = slices.DeleteFunc(wanted, func(w kmsg.CreateACLsRequestCreation) bool {
-			text := entryText(w.Principal, w.Host, w.Operation.String(), w.PermissionType.String())
+			text := entryText(w.Principal, w.Host, acl.OperationName(w.Operation), w.PermissionType.String())
 			exists := slices.ContainsFunc(existing, func(e acl.Entry) bool { return entryText(e.Principal, e.Host, e.Operation, e.Permission) == text })
 			if exists {
 				fmt.Fprintf(c.out, "Acl (pattern=%s, entry=%s) already exists.\n", r.text("ResourcePattern"), text)
@@ -298,7 +298,7 @@ func removeACLs(ctx context.Context, c *call, cl kmsg.Requestor, resources []acl
 				e, f := &entries[i], r.filter()
 				f.Principal, f.Host, f.Operation, f.PermissionType = &e.Principal, &e.Host, e.Operation, e.PermissionType
 				filters = append(filters, f)
-				lines = append(lines, "\t"+entryText(e.Principal, e.Host, e.Operation.String(), e.PermissionType.String()))
+				lines = append(lines, "\t"+entryText(e.Principal, e.Host, acl.OperationName(e.Operation), e.PermissionType.String()))
 			}
 			question = fmt.Sprintf("Are you sure you want to remove ACLs: \n %s\n from resource filter `%s`? (y/n)", strings.Join(lines, "\n"), r.text("ResourcePattern"))
 		}

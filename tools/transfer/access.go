@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor/protocol/principal"
+	"github.com/gregorbroker/gregor/tools/admin/acl"
 	"github.com/gregorbroker/gregor/tools/human"
-	"github.com/gregorbroker/gregor/tools/transfer/archive"
 )
 
 // AccessOptions are the choices of CopyAccess.
@@ -34,12 +34,12 @@ type accessCopy struct {
 	AccessOptions
 	source, destination *kgo.Client
 
-	wanted     []archive.ACL // of the source
+	wanted     []acl.Binding // of the source
 	unreadACLs error
 	// hasMoved has an entry for each principal with a right on topics. It is true if one of these topics has moved.
 	hasMoved map[string]bool
 
-	present       []archive.ACL // of the destination
+	present       []acl.Binding // of the destination
 	hasAuthorizer bool          // the destination
 	// vital has the principals that the copy itself or the destination's brokers may be.
 	vital map[string]bool

@@ -1,34 +1,23 @@
 package transfer
 
 import (
-	"slices"
 	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/tools/transfer/archive"
+	"github.com/gregorbroker/gregor/tools/admin/acl"
 )
 
-func TestACLsThatMayLockOutTheCommandAreLast(t *testing.T) {
-	list := slices.Repeat([]archive.ACL{{Resource: onTopic, Permission: allow}}, aclsPerRequest+1)
-	list[0].Resource, list[1].Resource = onCluster, onCluster
-	list[1].Permission, list[9].Permission = deny, deny
-	got := aclRequests(list)
-	if len(got) != 2 || len(got[1]) != 2 || got[1][0].Resource != onCluster || got[0][0].Permission != deny {
-		t.Errorf("%d requests, from %v to %v", len(got), got[0][0], got[len(got)-1][0])
-	}
-}
-
 func TestACLsOfVendorsAreLeftToTheOperator(t *testing.T) {
-	usual := archive.ACL{Resource: onTopic, Name: "t", Pattern: literal, Principal: "User:app", Host: "*",
+	usual := acl.Binding{Resource: onTopic, Name: "t", Pattern: literal, Principal: "User:app", Host: "*",
 		Operation: int8(kmsg.ACLOperationRead), Permission: allow}
-	for want, change := range map[string]func(*archive.ACL){
-		"no such resource": func(a *archive.ACL) { a.Resource = 8 },
-		"pattern":          func(a *archive.ACL) { a.Pattern = 127 },
-		"operation":        func(a *archive.ACL) { a.Operation = 16 },
-		"begin with User:": func(a *archive.ACL) { a.Principal = "RedpandaRole:readers" },
-		"no groups":        func(a *archive.ACL) { a.Principal = "Group:readers" },
+	for want, change := range map[string]func(*acl.Binding){
+		"no such resource": func(a *acl.Binding) { a.Resource = 8 },
+		"pattern":          func(a *acl.Binding) { a.Pattern = 127 },
+		"operation":        func(a *acl.Binding) { a.Operation = 16 },
+		"begin with User:": func(a *acl.Binding) { a.Principal = "RedpandaRole:readers" },
+		"no groups":        func(a *acl.Binding) { a.Principal = "Group:readers" },
 	} {
 		a := usual
 		change(&a)

@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/protocol/principal"
-	"github.com/gregorbroker/gregor/tools/transfer/archive"
+	"github.com/gregorbroker/gregor/tools/admin/acl"
 )
 
 // Moved describes the part of a cluster that has already switched to the destination. Operators manage its rights, quotas and
@@ -18,7 +18,7 @@ type Moved struct {
 }
 
 // coversAny reports whether the resource pattern of an ACL matches one of the sorted names.
-func coversAny(a archive.ACL, names []string) bool {
+func coversAny(a acl.Binding, names []string) bool {
 	i, isNamed := slices.BinarySearch(names, a.Name)
 	if a.Pattern == prefixed {
 		return i < len(names) && strings.HasPrefix(names[i], a.Name)
@@ -27,7 +27,7 @@ func coversAny(a archive.ACL, names []string) bool {
 }
 
 // principals returns whether a moved topic is among the topics of each principal that has a right on some topic.
-func (m Moved) principals(acls []archive.ACL) map[string]bool {
+func (m Moved) principals(acls []acl.Binding) map[string]bool {
 	hasMoved := map[string]bool{}
 	for _, a := range acls {
 		if a.Resource == onTopic && a.Permission == allow {
@@ -37,7 +37,7 @@ func (m Moved) principals(acls []archive.ACL) map[string]bool {
 	return hasMoved
 }
 
-func (c *accessCopy) belongsToMoved(a archive.ACL) bool {
+func (c *accessCopy) belongsToMoved(a acl.Binding) bool {
 	if a.Resource == onTopic {
 		return coversAny(a, c.Moved.Topics)
 	}

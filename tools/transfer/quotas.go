@@ -15,7 +15,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/tools/admin/quota"
-	"github.com/gregorbroker/gregor/tools/transfer/archive"
 )
 
 const (
@@ -25,16 +24,13 @@ const (
 )
 
 // Quotas returns all quotas, sorted.
-func Quotas(ctx context.Context, cl *kgo.Client) (out []archive.Quota, _ error) {
+func Quotas(ctx context.Context, cl *kgo.Client) ([]quota.Quota, error) {
 	found, err := quota.Describe(ctx, cl, nil, false)
-	for _, q := range found {
-		out = append(out, archive.Quota{Entity: q.Entity, Key: q.Key, Value: q.Value})
-	}
-	return out, markUnavailable(ctx, cl, kmsg.DescribeClientQuotas, err)
+	return found, markUnavailable(ctx, cl, kmsg.DescribeClientQuotas, err)
 }
 
 // QuotaName returns a text that identifies a quota, such as `producer_byte_rate of user "app"`.
-func QuotaName(q archive.Quota) string {
+func QuotaName(q quota.Quota) string {
 	var parts []string
 	for _, kind := range slices.Sorted(maps.Keys(q.Entity)) {
 		if name := q.Entity[kind]; name == nil {
@@ -46,7 +42,7 @@ func QuotaName(q archive.Quota) string {
 	return q.Key + " of " + strings.Join(parts, " and ")
 }
 
-func quotaValues(list []archive.Quota) map[string]float64 {
+func quotaValues(list []quota.Quota) map[string]float64 {
 	values := map[string]float64{}
 	for _, q := range list {
 		values[QuotaName(q)] = q.Value
@@ -54,12 +50,12 @@ func quotaValues(list []archive.Quota) map[string]float64 {
 	return values
 }
 
-func setQuota(ctx context.Context, cl *kgo.Client, q archive.Quota, validateOnly bool) error {
-	return quota.Alter(ctx, cl, q.Entity, []quota.Quota{{Key: q.Key, Value: q.Value}}, nil, validateOnly)
+func setQuota(ctx context.Context, cl *kgo.Client, q quota.Quota, validateOnly bool) error {
+	return quota.Alter(ctx, cl, q.Entity, []quota.Quota{q}, nil, validateOnly)
 }
 
 // AddQuotas adds the quotas that a cluster lacks, and returns their number.
-func AddQuotas(ctx context.Context, cl *kgo.Client, wanted []archive.Quota, execute bool) (missing int, _ error) {
+func AddQuotas(ctx context.Context, cl *kgo.Client, wanted []quota.Quota, execute bool) (missing int, _ error) {
 	present, err := Quotas(ctx, cl)
 	values := quotaValues(present)
 	for _, q := range wanted {
@@ -116,22 +112,22 @@ func (c *accessCopy) copyQuotas(ctx context.Context) error {
 	return c.removeQuotas(ctx, present, quotaValues(wanted))
 }
 
-func (c *accessCopy) isOwnQuota(q archive.Quota) bool {
+func (c *accessCopy) isOwnQuota(q quota.Quota) bool {
 	id := q.Entity[clientEntity]
 	return c.ClientID != "" && id != nil && *id == c.ClientID
 }
 
 // exemptSelf sets a more specific quota for this client if a copied quota would apply to it. A limit that the operator has set
 // for the client id keeps its value. `present` has the destination's quotas by name, and is updated.
-func (c *accessCopy) exemptSelf(ctx context.Context, copied archive.Quota, present map[string]float64) error {
+func (c *accessCopy) exemptSelf(ctx context.Context, copied quota.Quota, present map[string]float64) error {
 	user, hasUser := copied.Entity[userEntity]
 	client, hasClient := copied.Entity[clientEntity]
 	matchesUser := user == nil || *user == cmp.Or(c.Login, "ANONYMOUS")
 	applies := (hasUser || hasClient) && matchesUser && client == nil
-	if c.ClientID == "" || !applies || !slices.Contains(quota.Entity(copied.Entity).Keys(), copied.Key) {
+	if c.ClientID == "" || !applies || !slices.Contains(copied.Entity.Keys(), copied.Key) {
 		return nil
 	}
-	own := archive.Quota{Entity: quota.Entity{clientEntity: &c.ClientID}, Key: copied.Key}
+	own := quota.Quota{Entity: quota.Entity{clientEntity: &c.ClientID}, Key: copied.Key}
 	own.Value = cmp.Or(present[QuotaName(own)], noLimit)
 	if c.Login != "" {
 		user = &c.Login
@@ -151,7 +147,7 @@ func (c *accessCopy) exemptSelf(ctx context.Context, copied archive.Quota, prese
 	return nil
 }
 
-func (c *accessCopy) removeQuotas(ctx context.Context, present []archive.Quota, wanted map[string]float64) error {
+func (c *accessCopy) removeQuotas(ctx context.Context, present []quota.Quota, wanted map[string]float64) error {
 	for _, q := range present {
 		name := QuotaName(q)
 		if _, stays := wanted[name]; stays || c.isOwnQuota(q) {

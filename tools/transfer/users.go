@@ -15,52 +15,26 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/protocol/extensions"
-	"github.com/gregorbroker/gregor/protocol/logread"
 	"github.com/gregorbroker/gregor/protocol/principal"
 	"github.com/gregorbroker/gregor/protocol/sasl"
 	"github.com/gregorbroker/gregor/tools/admin"
+	"github.com/gregorbroker/gregor/tools/admin/acl"
+	"github.com/gregorbroker/gregor/tools/admin/user"
 	"github.com/gregorbroker/gregor/tools/human"
-	"github.com/gregorbroker/gregor/tools/transfer/archive"
 )
 
-var errNoKeys = errors.New("the brokers run Apache Kafka or an earlier gregor, which return no credentials")
-
 // Credentials returns the credentials of all users. It asks the brokers in turn, because those of Apache Kafka return no keys.
-func Credentials(ctx context.Context, cl *kgo.Client) (all []archive.Credential, _ error) {
+func Credentials(ctx context.Context, cl *kgo.Client) (all []user.StoredCredential, _ error) {
 	cluster, err := admin.Brokers(ctx, cl)
 	err = cmp.Or(err, admin.ErrNoAnswer)
 	for i := 0; i < len(cluster.Brokers) && err != nil; i++ {
-		all, err = askUsers(ctx, cl.Broker(int(cluster.Brokers[i].NodeID)), true)
+		all, err = user.ReadStored(ctx, cl.Broker(int(cluster.Brokers[i].NodeID)), true)
 	}
 	return all, markUnavailable(ctx, cl, kmsg.DescribeUserSCRAMCredentials, err)
 }
 
-func askUsers(ctx context.Context, to kmsg.Requestor, withKeys bool) (out []archive.Credential, _ error) {
-	req := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest()
-	req.Users = []kmsg.DescribeUserSCRAMCredentialsRequestUser{} // means all, like null, for which Apache Kafka sends no refusal
-	if withKeys {
-		extensions.CredentialTag.Ask(&req.UnknownTags)
-	}
-	resp, err := req.RequestWith(ctx, to)
-	if err != nil {
-		return nil, err
-	}
-	for _, r := range resp.Results {
-		err = cmp.Or(err, kerr.ErrorForCode(r.ErrorCode))
-		for _, c := range r.CredentialInfos {
-			keys, ok := extensions.CredentialTag.Get(&c.UnknownTags)
-			if withKeys && !ok {
-				return nil, logread.Permanent(errNoKeys)
-			}
-			out = append(out, archive.Credential{User: r.User, Mechanism: c.Mechanism, Iterations: c.Iterations, Keys: keys})
-		}
-	}
-	return out, cmp.Or(admin.NewError(resp.ErrorCode, resp.ErrorMessage), err)
-}
-
-func byUser(all []archive.Credential) map[string][]archive.Credential {
-	users := map[string][]archive.Credential{}
+func byUser(all []user.StoredCredential) map[string][]user.StoredCredential {
+	users := map[string][]user.StoredCredential{}
 	for _, c := range all {
 		users[c.User] = append(users[c.User], c)
 	}
@@ -71,9 +45,9 @@ func byUser(all []archive.Credential) map[string][]archive.Credential {
 func ownerOf(name string) string { return strings.TrimSuffix(name, sasl.SecondPasswordSuffix) }
 
 // notAmong returns the credentials of a user that differ from all the others. One without keys equals each of its mechanism.
-func notAmong(list, others []archive.Credential) []archive.Credential {
-	return slices.DeleteFunc(slices.Clone(list), func(a archive.Credential) bool {
-		return slices.ContainsFunc(others, func(b archive.Credential) bool {
+func notAmong(list, others []user.StoredCredential) []user.StoredCredential {
+	return slices.DeleteFunc(slices.Clone(list), func(a user.StoredCredential) bool {
+		return slices.ContainsFunc(others, func(b user.StoredCredential) bool {
 			return a.Mechanism == b.Mechanism && (a.Keys == nil || b.Keys == nil || bytes.Equal(a.Keys, b.Keys))
 		})
 	})
@@ -81,7 +55,7 @@ func notAmong(list, others []archive.Credential) []archive.Credential {
 
 // AddUsers adds the credentials that a cluster lacks, and returns their number. It leaves out a user who has another password
 // there, which the copied one must not bypass with a second mechanism.
-func AddUsers(ctx context.Context, cl *kgo.Client, all []archive.Credential, execute bool) (missing int, _ error) {
+func AddUsers(ctx context.Context, cl *kgo.Client, all []user.StoredCredential, execute bool) (missing int, _ error) {
 	found, err := Credentials(ctx, cl)
 	if err != nil {
 		return 0, err
@@ -97,52 +71,24 @@ func AddUsers(ctx context.Context, cl *kgo.Client, all []archive.Credential, exe
 		if !execute {
 			continue
 		}
-		if err := alterUser(ctx, cl, lacking, nil); err != nil {
+		if err := user.AlterStored(ctx, cl, lacking, nil); err != nil {
 			return 0, err
 		}
 	}
 	return missing, nil
 }
 
-// alterUser sends a request for each credential, because a request can change only one of a user.
-func alterUser(ctx context.Context, cl *kgo.Client, set, remove []archive.Credential) error {
-	var requests []*kmsg.AlterUserSCRAMCredentialsRequest
-	for _, c := range set {
-		up := kmsg.AlterUserSCRAMCredentialsRequestUpsertion{Name: c.User, Mechanism: c.Mechanism, Iterations: -c.Iterations}
-		extensions.CredentialTag.Set(&up.UnknownTags, c.Keys)
-		requests = append(requests, &kmsg.AlterUserSCRAMCredentialsRequest{Upsertions: []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{up}})
-	}
-	for _, c := range remove {
-		deletions := []kmsg.AlterUserSCRAMCredentialsRequestDeletion{{Name: c.User, Mechanism: c.Mechanism}}
-		requests = append(requests, &kmsg.AlterUserSCRAMCredentialsRequest{Deletions: deletions})
-	}
-	for _, req := range requests {
-		resp, err := req.RequestWith(ctx, cl)
-		if err != nil || len(resp.Results) != 1 {
-			return cmp.Or(err, admin.ErrNoAnswer)
-		}
-		switch err := kerr.ErrorForCode(resp.Results[0].ErrorCode); {
-		case errors.Is(err, kerr.UnacceptableCredential):
-			return logread.Permanent(errors.New("the active controller cannot store a saved credential; " +
-				"all controllers must run this release of gregor"))
-		case err != nil && !errors.Is(err, kerr.ResourceNotFound): // that answers a repeated deletion
-			return err
-		}
-	}
-	return nil
-}
-
 // Users returns the credentials of a cluster, with their keys if this client gets them. It does not try what the authorizer
 // would refuse, because each refusal is a line in the audit log.
-func Users(ctx context.Context, cl *kgo.Client) (map[string][]archive.Credential, error) {
+func Users(ctx context.Context, cl *kgo.Client) (map[string][]user.StoredCredential, error) {
 	const needed = 1<<kmsg.ACLOperationAlter | 1<<kmsg.ACLOperationClusterAction
 	if allowed, err := admin.ClusterOperations(ctx, cl); err == nil && allowed&needed == needed {
-		all, err := askUsers(ctx, cl, true)
-		if !errors.Is(err, errNoKeys) && !errors.Is(err, kerr.ClusterAuthorizationFailed) {
+		all, err := user.ReadStored(ctx, cl, true)
+		if !errors.Is(err, user.ErrNoKeys) && !errors.Is(err, kerr.ClusterAuthorizationFailed) {
 			return byUser(all), markUnavailable(ctx, cl, kmsg.DescribeUserSCRAMCredentials, err)
 		}
 	}
-	all, err := askUsers(ctx, cl, false)
+	all, err := user.ReadStored(ctx, cl, false)
 	return byUser(all), markUnavailable(ctx, cl, kmsg.DescribeUserSCRAMCredentials, err)
 }
 
@@ -173,7 +119,7 @@ func (c *accessCopy) copyUsers(ctx context.Context) (failed error) {
 	return failed
 }
 
-func mechanismsOf(credentials []archive.Credential) string {
+func mechanismsOf(credentials []user.StoredCredential) string {
 	var names []string
 	for _, c := range credentials {
 		names = append(names, kadm.ScramMechanism(c.Mechanism).String())
@@ -181,7 +127,7 @@ func mechanismsOf(credentials []archive.Credential) string {
 	return strings.Join(names, " and ")
 }
 
-func (c *accessCopy) copyUser(ctx context.Context, name string, wanted, present []archive.Credential) error {
+func (c *accessCopy) copyUser(ctx context.Context, name string, wanted, present []user.StoredCredential) error {
 	set, outdated := notAmong(wanted, present), notAmong(present, wanted)
 	change := "add the user " + name
 	switch {
@@ -210,11 +156,11 @@ func (c *accessCopy) copyUser(ctx context.Context, name string, wanted, present 
 	default:
 		change = "change the password of the user " + name
 	}
-	remove := slices.DeleteFunc(outdated, func(old archive.Credential) bool {
-		return slices.ContainsFunc(set, func(c archive.Credential) bool { return c.Mechanism == old.Mechanism })
+	remove := slices.DeleteFunc(outdated, func(old user.StoredCredential) bool {
+		return slices.ContainsFunc(set, func(c user.StoredCredential) bool { return c.Mechanism == old.Mechanism })
 	})
 	if c.Execute {
-		if err := alterUser(ctx, c.destination, set, remove); err != nil {
+		if err := user.AlterStored(ctx, c.destination, set, remove); err != nil {
 			return err
 		}
 	}
@@ -223,7 +169,7 @@ func (c *accessCopy) copyUser(ctx context.Context, name string, wanted, present 
 }
 
 // mayBeVital is also true for a user that no ACL names. Brokers do not reveal their super users, which need none.
-func (c *accessCopy) mayBeVital(user string) bool {
-	who := principal.User + ":" + ownerOf(user)
-	return c.vital[who] || !slices.ContainsFunc(c.present, func(a archive.ACL) bool { return a.Principal == who })
+func (c *accessCopy) mayBeVital(name string) bool {
+	who := principal.User + ":" + ownerOf(name)
+	return c.vital[who] || !slices.ContainsFunc(c.present, func(a acl.Binding) bool { return a.Principal == who })
 }

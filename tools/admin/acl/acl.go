@@ -11,7 +11,7 @@ import (
 	"slices"
 )
 
-// Entry is an access control entry. Its JSON names must not change, because scripts use them.
+// Entry is a Binding as commands print it. Its JSON names must not change, because scripts use them.
 type Entry struct {
 	Permission string `json:"permission"` // ALLOW or DENY
 	Principal  string `json:"principal"`
@@ -30,8 +30,8 @@ func AnyEntry() Filter {
 	return Filter{ResourceType: kmsg.ACLResourceTypeAny, ResourcePatternType: kmsg.ACLResourcePatternTypeAny, Operation: kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny}
 }
 
-// List returns the entries that a filter matches, sorted by resource.
-func List(ctx context.Context, cl kmsg.Requestor, f Filter) ([]Entry, error) {
+// Describe returns the bindings that a filter matches, in the broker's order.
+func Describe(ctx context.Context, cl kmsg.Requestor, f Filter) ([]Binding, error) {
 	req := kmsg.NewPtrDescribeACLsRequest()
 	req.ResourceType, req.ResourceName, req.ResourcePatternType = f.ResourceType, f.ResourceName, f.ResourcePatternType
 	req.Principal, req.Host, req.Operation, req.PermissionType = f.Principal, f.Host, f.Operation, f.PermissionType
@@ -42,11 +42,25 @@ func List(ctx context.Context, cl kmsg.Requestor, f Filter) ([]Entry, error) {
 	if err != nil {
 		return nil, err
 	}
-	var out []Entry
+	var out []Binding
 	for _, r := range resp.Resources {
 		for _, a := range r.ACLs {
-			out = append(out, Entry{a.PermissionType.String(), a.Principal, a.Operation.String(), r.ResourceType.String(), r.ResourceName, r.ResourcePatternType.String(), a.Host})
+			out = append(out, Binding{Resource: int8(r.ResourceType), Name: r.ResourceName,
+				Pattern: int8(r.ResourcePatternType), Principal: a.Principal, Host: a.Host,
+				Operation: int8(a.Operation), Permission: int8(a.PermissionType)})
 		}
+	}
+	return out, nil
+}
+
+// List returns the entries that a filter matches, sorted by resource.
+func List(ctx context.Context, cl kmsg.Requestor, f Filter) (out []Entry, _ error) {
+	found, err := Describe(ctx, cl, f)
+	if err != nil {
+		return nil, err
+	}
+	for _, b := range found {
+		out = append(out, b.Entry())
 	}
 	slices.SortFunc(out, func(a, b Entry) int {
 		return cmp.Or(cmp.Compare(a.Resource, b.Resource), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Pattern, b.Pattern), cmp.Compare(a.Principal, b.Principal),
@@ -76,16 +90,12 @@ func AddEach(ctx context.Context, cl kmsg.Requestor, entries []kmsg.CreateACLsRe
 	for i, r := range resp.Results {
 		c := &entries[i]
 		if err := admin.NewError(r.ErrorCode, r.ErrorMessage); err != nil {
-			failed = append(failed, fmt.Errorf("%v: %w", c.Operation, err))
+			failed = append(failed, fmt.Errorf("%s: %w", OperationName(c.Operation), err))
 		} else {
-			added = append(added, entryOf(c))
+			added = append(added, bindingOf(c).Entry())
 		}
 	}
 	return added, errors.Join(failed...)
-}
-
-func entryOf(c *kmsg.CreateACLsRequestCreation) Entry {
-	return Entry{c.PermissionType.String(), c.Principal, c.Operation.String(), c.ResourceType.String(), c.ResourceName, c.ResourcePatternType.String(), c.Host}
 }
 
 // PlanAdd returns what add would. CreateAcls cannot only validate, but DescribeAcls also fails without an authorizer.
@@ -96,7 +106,7 @@ func PlanAdd(ctx context.Context, cl kmsg.Requestor, entries []kmsg.CreateACLsRe
 		return nil, err
 	}
 	for i := range entries {
-		out = append(out, entryOf(&entries[i]))
+		out = append(out, bindingOf(&entries[i]).Entry())
 	}
 	return out, nil
 }
@@ -136,9 +146,12 @@ func Remove(ctx context.Context, cl kmsg.Requestor, filters []Filter) (removed [
 		failed = append(failed, admin.NewError(r.ErrorCode, r.ErrorMessage))
 		for _, a := range r.MatchingACLs {
 			if err := admin.NewError(a.ErrorCode, a.ErrorMessage); err != nil {
-				failed = append(failed, fmt.Errorf("%v: %w", a.Operation, err))
+				failed = append(failed, fmt.Errorf("%s: %w", OperationName(a.Operation), err))
 			} else {
-				removed = append(removed, Entry{a.PermissionType.String(), a.Principal, a.Operation.String(), a.ResourceType.String(), a.ResourceName, a.ResourcePatternType.String(), a.Host})
+				b := Binding{Resource: int8(a.ResourceType), Name: a.ResourceName, Pattern: int8(a.ResourcePatternType),
+					Principal: a.Principal, Host: a.Host,
+					Operation: int8(a.Operation), Permission: int8(a.PermissionType)}
+				removed = append(removed, b.Entry())
 			}
 		}
 	}

@@ -16,7 +16,7 @@ var operationsOn = map[kmsg.ACLResourceType][]kmsg.ACLOperation{
 		kmsg.ACLOperationAlter, kmsg.ACLOperationDescribe, kmsg.ACLOperationAlterConfigs, kmsg.ACLOperationDescribeConfigs},
 	kmsg.ACLResourceTypeGroup: {kmsg.ACLOperationRead, kmsg.ACLOperationDelete, kmsg.ACLOperationDescribe,
 		kmsg.ACLOperationAlterConfigs, kmsg.ACLOperationDescribeConfigs},
-	kmsg.ACLResourceTypeTransactionalId: {kmsg.ACLOperationWrite, kmsg.ACLOperationDescribe},
+	kmsg.ACLResourceTypeTransactionalId: {kmsg.ACLOperationWrite, kmsg.ACLOperationDescribe, TwoPhaseCommit},
 	kmsg.ACLResourceTypeCluster: {kmsg.ACLOperationCreate, kmsg.ACLOperationAlter, kmsg.ACLOperationDescribe, kmsg.ACLOperationAlterConfigs,
 		kmsg.ACLOperationDescribeConfigs, kmsg.ACLOperationClusterAction, kmsg.ACLOperationIdempotentWrite},
 	kmsg.ACLResourceTypeDelegationToken: {kmsg.ACLOperationDescribe},

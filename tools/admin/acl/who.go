@@ -120,9 +120,9 @@ func decide(r Resource, who, host string, entries []Entry) Access {
 		case by == nil:
 			continue
 		case allowed:
-			a.Allowed = append(a.Allowed, op.String())
+			a.Allowed = append(a.Allowed, OperationName(op))
 		default:
-			a.Denied = append(a.Denied, op.String())
+			a.Denied = append(a.Denied, OperationName(op))
 		}
 		if !slices.Contains(a.Because, origins[by]) {
 			a.Because = append(a.Because, origins[by])
@@ -134,7 +134,7 @@ func decide(r Resource, who, host string, entries []Entry) Access {
 // forAnyHost returns an entry as brokers store it, but without its host. A value that kmsg does not know matches nothing.
 func forAnyHost(kind kmsg.ACLResourceType, e Entry) *image.ACL {
 	pattern, _ := kmsg.ParseACLResourcePatternType(e.Pattern)
-	operation, _ := kmsg.ParseACLOperation(e.Operation)
+	operation, _ := ParseOperation(e.Operation)
 	permission, _ := kmsg.ParseACLPermissionType(e.Permission)
 	return &image.ACL{ResourceType: int8(kind), ResourceName: e.Name, PatternType: int8(pattern), Principal: e.Principal, Host: anyHost,
 		Operation: int8(operation), Permission: int8(permission)}

@@ -4,6 +4,7 @@ package user
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"maps"
@@ -134,7 +135,8 @@ func Describe(ctx context.Context, cl *kgo.Client, names ...string) (out []User,
 // store sets the password for each credential of a user. A request can change only one credential of a user.
 func store(ctx context.Context, cl *kgo.Client, u User, password string) error {
 	for i, c := range u.Credentials {
-		results, err := Alter(ctx, cl, nil, []kadm.UpsertSCRAM{{User: u.Name, Mechanism: Mechanisms[c.Mechanism], Iterations: c.Iterations, Password: password}})
+		list := []Password{{User: u.Name, Text: password, Iterations: c.Iterations}}
+		results, err := SetPasswords(ctx, cl, c.Mechanism, list)
 		if err = cmp.Or(err, admin.ResultOf(results, u.Name)); err != nil && i > 0 {
 			return failed(u.Name, fmt.Errorf("only %s has the new password; run 'gregor user set-password': %s: %w", u.Credentials[0].Mechanism, c.Mechanism, err))
 		} else if err != nil {
@@ -142,6 +144,28 @@ func store(ctx context.Context, cl *kgo.Client, u User, password string) error {
 		}
 	}
 	return nil
+}
+
+// Password is a new password of a user. It must not be printed.
+type Password struct {
+	User, Text string
+	Iterations int32
+	SaltPrefix string // precedes the random part of the salt
+}
+
+// SetPasswords sets the credentials of one mechanism with one request, and returns the results by user.
+func SetPasswords(ctx context.Context, cl *kgo.Client, mechanism string, list []Password) (map[string]error, error) {
+	var upserts []kadm.UpsertSCRAM
+	for _, p := range list {
+		salt := []byte(p.SaltPrefix + rand.Text())
+		salted, err := sasl.Hashes[mechanism].SaltPassword(p.Text, salt, int(p.Iterations))
+		if err != nil {
+			return nil, err
+		}
+		upserts = append(upserts, kadm.UpsertSCRAM{User: p.User, Mechanism: Mechanisms[mechanism],
+			Iterations: p.Iterations, Salt: salt, SaltedPassword: salted})
+	}
+	return Alter(ctx, cl, nil, upserts)
 }
 
 // Delete deletes users.

@@ -15,7 +15,6 @@ import (
 	"github.com/gregorbroker/gregor/tools/admin/quota"
 	"github.com/gregorbroker/gregor/tools/apply/spec"
 	"github.com/gregorbroker/gregor/tools/transfer"
-	"github.com/gregorbroker/gregor/tools/transfer/archive"
 )
 
 const (
@@ -26,13 +25,13 @@ const (
 	adminPrincipal = userPrefix + "admin"
 )
 
-func allows(a archive.ACL) bool { return a.Permission == int8(kmsg.ACLPermissionTypeAllow) }
+func allows(a acl.Binding) bool { return a.Permission == int8(kmsg.ACLPermissionTypeAllow) }
 
-func isOnCluster(a archive.ACL) bool { return a.Resource == int8(kmsg.ACLResourceTypeCluster) }
+func isOnCluster(a acl.Binding) bool { return a.Resource == int8(kmsg.ACLResourceTypeCluster) }
 
 // protectedPrincipals returns the principals that keep their access. A certificate or a token hides the caller's name.
 // Then all principals with ALTER on the cluster are protected, because pruning ACLs needs that right.
-func protectedPrincipals(present []archive.ACL, caller string) map[string]bool {
+func protectedPrincipals(present []acl.Binding, caller string) map[string]bool {
 	protected := transfer.VitalPrincipals(present)
 	protected[nodePrincipal] = true
 	protected[adminPrincipal] = true
@@ -158,27 +157,27 @@ func (p *planner) planACLs() {
 		p.problems.Add(p.file.ACLs[0].At, "the cluster has no authorizer: set authorizer.class.name on its nodes, or remove the ACLs")
 		return
 	}
-	exists := map[archive.ACL]bool{}
+	exists := map[acl.Binding]bool{}
 	for _, a := range p.state.ACLs {
 		exists[a] = true
 	}
-	declared := map[archive.ACL]spec.Position{}
+	declared := map[acl.Binding]spec.Position{}
 	for _, entry := range p.file.ACLs {
 		for _, a := range entry.Bindings() {
 			declared[a] = entry.At
 			if !exists[a] {
 				p.checkACL(entry, a)
 				p.NewACLs = append(p.NewACLs, a)
-				p.show(Change{Action: Add, Kind: "acl", Name: transfer.ACLText(a)})
+				p.show(Change{Action: Add, Kind: "acl", Name: a.String()})
 			}
 		}
 	}
 	p.pruneACLs(declared)
 }
 
-func (p *planner) pruneACLs(declared map[archive.ACL]spec.Position) {
-	var undeclared []archive.ACL
-	for _, a := range transfer.ACLsWithout(p.state.ACLs, slices.Collect(maps.Keys(declared))) {
+func (p *planner) pruneACLs(declared map[acl.Binding]spec.Position) {
+	var undeclared []acl.Binding
+	for _, a := range acl.Without(p.state.ACLs, slices.Collect(maps.Keys(declared))) {
 		owner := a.Name // the team of a resource decides who may use it
 		if isOnCluster(a) {
 			owner = ""
@@ -188,29 +187,29 @@ func (p *planner) pruneACLs(declared map[archive.ACL]spec.Position) {
 		}
 	}
 	// The file does not show what else a protected principal does, so its own grants are always kept.
-	isProtected := func(a archive.ACL) bool { return allows(a) && p.protected[a.Principal] }
+	isProtected := func(a acl.Binding) bool { return allows(a) && p.protected[a.Principal] }
 	needed := p.preventLockout(slices.DeleteFunc(slices.Clone(undeclared), isProtected), declared)
 	for _, a := range undeclared {
 		if isProtected(a) || needed[a] {
-			p.warnOfKept("ACL "+transfer.ACLText(a), "gregor acl remove")
+			p.warnOfKept("ACL "+a.String(), "gregor acl remove")
 			continue
 		}
 		p.RemovedACLs = append(p.RemovedACLs, a)
-		p.show(Change{Action: Remove, Kind: "acl", Name: transfer.ACLText(a)})
+		p.show(Change{Action: Remove, Kind: "acl", Name: a.String()})
 	}
 }
 
 // checkACL replaces the validation that CreateAcls lacks.
-func (p *planner) checkACL(entry spec.ACL, a archive.ACL) {
+func (p *planner) checkACL(entry spec.ACL, a acl.Binding) {
 	operation := kmsg.ACLOperation(a.Operation)
-	isSpecific := operation != kmsg.ACLOperationAll && operation <= kmsg.ACLOperationDescribeTokens
-	isWrongOperation := isSpecific && !slices.Contains(acl.OperationsOn(kmsg.ACLResourceType(a.Resource)), operation)
+	effective := acl.OperationsOn(kmsg.ACLResourceType(a.Resource))
+	isWrongOperation := operation != kmsg.ACLOperationAll && !slices.Contains(effective, operation)
 	isWildcard := a.Name == "*" && !entry.Prefixed
 	switch {
 	case a.Host != "*" && !authz.ParseHosts(a.Host).IsValid():
 		p.problems.Add(entry.At.Of("host"), "the host %s matches no client: write an IP address or a range", a.Host)
 	case isWrongOperation:
-		p.warn(entry.At.Sprintf("%s has no effect: remove that operation", transfer.ACLText(a)))
+		p.warn(entry.At.Sprintf("%s has no effect: remove that operation", a.String()))
 	case strings.Contains(a.Name, "*") && !isWildcard:
 		p.warn(entry.At.Sprintf(`the * in %s is no wildcard: write only the prefix, with "prefixed: true"`, a.Name))
 	case !strings.HasPrefix(a.Principal, userPrefix) && !principal.IsGroup(a.Principal):
@@ -219,7 +218,7 @@ func (p *planner) checkACL(entry spec.ACL, a archive.ACL) {
 }
 
 func (p *planner) planQuotas() {
-	undeclared := map[string]archive.Quota{}
+	undeclared := map[string]quota.Quota{}
 	for _, q := range p.state.Quotas {
 		undeclared[transfer.QuotaName(q)] = q
 	}
@@ -236,16 +235,16 @@ func (p *planner) planQuotas() {
 			p.warnOfKept("quota "+name, "gregor quota unset")
 		default:
 			p.RemovedQuotas = append(p.RemovedQuotas, q)
-			p.show(Change{Action: Remove, Kind: "quota", Name: name, Old: limitOf(q)})
+			p.show(Change{Action: Remove, Kind: "quota", Name: name, Old: q.Limit()})
 		}
 	}
 }
 
 // planQuota deletes the entry's quotas from `undeclared`.
-func (p *planner) planQuota(entry spec.Quota, undeclared map[string]archive.Quota) {
+func (p *planner) planQuota(entry spec.Quota, undeclared map[string]quota.Quota) {
 	change := QuotaChange{At: entry.At, Entity: entry.Entity()}
 	for _, key := range slices.Sorted(maps.Keys(entry.Config)) {
-		name := transfer.QuotaName(archive.Quota{Entity: change.Entity, Key: key})
+		name := transfer.QuotaName(quota.Quota{Entity: change.Entity, Key: key})
 		old, exists := undeclared[name]
 		delete(undeclared, name)
 		wanted, err := change.Entity.Parse(key + "=" + entry.Config[key])
@@ -255,7 +254,7 @@ func (p *planner) planQuota(entry spec.Quota, undeclared map[string]archive.Quot
 		case !exists:
 			p.show(Change{Action: Add, Kind: "quota", Name: name, New: wanted.Limit()})
 		case old.Value != wanted.Value:
-			p.show(Change{Action: Alter, Kind: "quota", Name: name, Old: limitOf(old), New: wanted.Limit()})
+			p.show(Change{Action: Alter, Kind: "quota", Name: name, Old: old.Limit(), New: wanted.Limit()})
 		default:
 			continue
 		}
@@ -266,5 +265,3 @@ func (p *planner) planQuota(entry spec.Quota, undeclared map[string]archive.Quot
 		p.Quotas = append(p.Quotas, change)
 	}
 }
-
-func limitOf(q archive.Quota) string { return (&quota.Quota{Key: q.Key, Value: q.Value}).Limit() }

@@ -4,10 +4,10 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/gregorbroker/gregor/tools/admin/quota"
 	"github.com/gregorbroker/gregor/tools/admin/share"
 	"github.com/gregorbroker/gregor/tools/apply/spec"
 	"github.com/gregorbroker/gregor/tools/transfer"
-	"github.com/gregorbroker/gregor/tools/transfer/archive"
 )
 
 // Export returns a sorted file whose plan for this state is empty, also with pruning,
@@ -48,17 +48,17 @@ func exportSettings(own map[string]string) map[string]string {
 	return out
 }
 
-func exportQuotas(quotas []archive.Quota) []spec.Quota {
+func exportQuotas(quotas []quota.Quota) []spec.Quota {
 	out := []spec.Quota{}
 	limitsOf := map[string]map[string]string{}
 	for _, q := range quotas {
-		entity := transfer.QuotaName(archive.Quota{Entity: q.Entity})
+		entity := transfer.QuotaName(quota.Quota{Entity: q.Entity})
 		if limitsOf[entity] == nil {
 			entry := spec.QuotaOf(q.Entity)
 			limitsOf[entity] = entry.Config
 			out = append(out, entry)
 		}
-		limitsOf[entity][q.Key] = limitOf(q)
+		limitsOf[entity][q.Key] = q.Limit()
 	}
 	return out
 }

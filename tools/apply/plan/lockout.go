@@ -12,8 +12,6 @@ import (
 	"github.com/gregorbroker/gregor/protocol/principal"
 	"github.com/gregorbroker/gregor/tools/admin/acl"
 	"github.com/gregorbroker/gregor/tools/apply/spec"
-	"github.com/gregorbroker/gregor/tools/transfer"
-	"github.com/gregorbroker/gregor/tools/transfer/archive"
 )
 
 // right is one operation of a client on a resource.
@@ -30,10 +28,10 @@ func (r right) decide(rules *authz.Rules) (allowed bool, by *authz.Entry) {
 
 // preventLockout asks the authorizer whether the new and the pruned ACLs take away a needed right.
 // It reports each DENY that does so at its position, and returns the pruned ACLs that must be kept.
-func (p *planner) preventLockout(pruned []archive.ACL, positions map[archive.ACL]spec.Position) (kept map[archive.ACL]bool) {
+func (p *planner) preventLockout(pruned []acl.Binding, positions map[acl.Binding]spec.Position) (kept map[acl.Binding]bool) {
 	before := rulesOf(p.state.ACLs)
-	after := rulesOf(slices.Concat(transfer.ACLsWithout(p.state.ACLs, pruned), p.NewACLs))
-	kept = map[archive.ACL]bool{}
+	after := rulesOf(slices.Concat(acl.Without(p.state.ACLs, pruned), p.NewACLs))
+	kept = map[acl.Binding]bool{}
 	reported := map[*authz.Entry]bool{}
 	for _, r := range p.neededRights(before) {
 		wasAllowed, grant := r.decide(before)
@@ -47,7 +45,7 @@ func (p *planner) preventLockout(pruned []archive.ACL, positions map[archive.ACL
 			reported[denial] = true
 			a := bindingOf(denial)
 			p.problems.Add(positions[a], "%s could lock out %v, which needs %v on %s: narrow it, or use 'gregor acl deny'",
-				transfer.ACLText(a), nameOf(r.client), r.operation, r.name)
+				a.String(), nameOf(r.client), r.operation, r.name)
 		}
 	}
 	return kept
@@ -141,9 +139,9 @@ func describeRights(c *authz.Client, resource kmsg.ACLResourceType, names []stri
 }
 
 // rulesOf sorts the ACLs, so that each run keeps the same one of two that grant a right.
-func rulesOf(list []archive.ACL) *authz.Rules {
+func rulesOf(list []acl.Binding) *authz.Rules {
 	var entries []*authz.Entry
-	for _, a := range transfer.ACLsWithout(list, nil) {
+	for _, a := range acl.Without(list, nil) {
 		entries = append(entries, &authz.Entry{ResourceType: a.Resource, ResourceName: a.Name, PatternType: a.Pattern,
 			Principal: a.Principal, Host: a.Host, Operation: a.Operation, Permission: a.Permission})
 	}
@@ -151,7 +149,7 @@ func rulesOf(list []archive.ACL) *authz.Rules {
 	return rules.With(entries...)
 }
 
-func bindingOf(e *authz.Entry) archive.ACL {
-	return archive.ACL{Resource: e.ResourceType, Name: e.ResourceName, Pattern: e.PatternType,
+func bindingOf(e *authz.Entry) acl.Binding {
+	return acl.Binding{Resource: e.ResourceType, Name: e.ResourceName, Pattern: e.PatternType,
 		Principal: e.Principal, Host: e.Host, Operation: e.Operation, Permission: e.Permission}
 }

@@ -9,12 +9,12 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/gregorbroker/gregor/tools/admin/acl"
 	"github.com/gregorbroker/gregor/tools/admin/config"
 	"github.com/gregorbroker/gregor/tools/admin/quota"
 	"github.com/gregorbroker/gregor/tools/apply/spec"
 	"github.com/gregorbroker/gregor/tools/human"
 	"github.com/gregorbroker/gregor/tools/transfer"
-	"github.com/gregorbroker/gregor/tools/transfer/archive"
 )
 
 // State is the part of a cluster that a file concerns.
@@ -22,8 +22,8 @@ type State struct {
 	Topics map[string]Topic
 	Queues map[string]Queue
 	Users  map[string]User
-	ACLs   []archive.ACL
-	Quotas []archive.Quota
+	ACLs   []acl.Binding
+	Quotas []quota.Quota
 
 	// TopicDefaults are the settings that a new topic gets from the brokers. They may be unknown.
 	TopicDefaults map[string]string
@@ -137,9 +137,9 @@ type Plan struct {
 	Passwords              []Password
 	RemovedUsers           []string
 	RemovedCredentials     []Credential
-	NewACLs, RemovedACLs   []archive.ACL
+	NewACLs, RemovedACLs   []acl.Binding
 	Quotas                 []QuotaChange
-	RemovedQuotas          []archive.Quota
+	RemovedQuotas          []quota.Quota
 }
 
 // Edit changes the settings of a topic or a queue.

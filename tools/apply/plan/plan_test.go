@@ -8,7 +8,6 @@ import (
 	"github.com/gregorbroker/gregor/tools/apply/spec"
 	"github.com/gregorbroker/gregor/tools/human"
 	"github.com/gregorbroker/gregor/tools/transfer"
-	"github.com/gregorbroker/gregor/tools/transfer/archive"
 )
 
 func parse(t *testing.T, text string) *spec.File {
@@ -152,7 +151,7 @@ func TestPruningOfAccess(t *testing.T) {
 		s.ACLs = append(s.ACLs, a.Bindings()...)
 	}
 	for _, name := range []*string{nil, new("ci")} {
-		s.Quotas = append(s.Quotas, archive.Quota{Entity: quota.Entity{"user": name}, Key: quota.RequestTime, Value: 1})
+		s.Quotas = append(s.Quotas, quota.Quota{Entity: quota.Entity{"user": name}, Key: quota.RequestTime, Value: 1})
 	}
 	const (
 		file     = "{topics: [{name: t}], users: [], acls: [], quotas: []}"

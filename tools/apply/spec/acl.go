@@ -7,9 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregorbroker/gregor/tools/admin/acl"
 	"github.com/gregorbroker/gregor/tools/human"
-	"github.com/gregorbroker/gregor/tools/transfer"
-	"github.com/gregorbroker/gregor/tools/transfer/archive"
 )
 
 // ACL allows or denies operations on one resource.
@@ -28,11 +27,7 @@ type ACL struct {
 	Host            string   `json:"host,omitempty" yaml:"host,omitempty"` // "" means any
 }
 
-// operations lists the names in the order of Kafka's numbers, which begin at firstOperation.
-var operations = []string{"all", "read", "write", "create", "delete", "alter", "describe", "cluster-action",
-	"describe-configs", "alter-configs", "idempotent-write", "create-tokens", "describe-tokens", "two-phase-commit"}
-
-const firstOperation = int(kmsg.ACLOperationAll)
+var operations = acl.OperationWords()
 
 // resourceNames returns the fields that can name the resource.
 func (a *ACL) resourceNames() map[kmsg.ACLResourceType]*string {
@@ -46,8 +41,8 @@ func (a *ACL) resourceNames() map[kmsg.ACLResourceType]*string {
 }
 
 // Bindings returns one of Kafka's ACLs for each operation.
-func (a *ACL) Bindings() (out []archive.ACL) {
-	b := archive.ACL{
+func (a *ACL) Bindings() (out []acl.Binding) {
+	b := acl.Binding{
 		Principal: a.Principal, Host: cmp.Or(a.Host, "*"), Permission: int8(kmsg.ACLPermissionTypeAllow),
 		Resource: int8(kmsg.ACLResourceTypeCluster), Name: "kafka-cluster", Pattern: int8(kmsg.ACLResourcePatternTypeLiteral),
 	}
@@ -63,20 +58,21 @@ func (a *ACL) Bindings() (out []archive.ACL) {
 		b.Permission = int8(kmsg.ACLPermissionTypeDeny)
 	}
 	for _, name := range a.Operations {
-		b.Operation = int8(firstOperation + slices.Index(operations, name))
+		operation, _ := acl.ParseOperation(name) // parseACL reports the error
+		b.Operation = int8(operation)
 		out = append(out, b)
 	}
 	return out
 }
 
 // ACLsOf returns sorted entries, and merges the bindings that differ only in their operation.
-func ACLsOf(bindings []archive.ACL) ([]ACL, error) {
+func ACLsOf(bindings []acl.Binding) ([]ACL, error) {
 	out := []ACL{}
-	indexOf := map[archive.ACL]int{}
-	for _, b := range transfer.ACLsWithout(bindings, nil) {
+	indexOf := map[acl.Binding]int{}
+	for _, b := range acl.Without(bindings, nil) {
 		a := aclOf(b)
 		if !slices.Contains(a.Bindings(), b) {
-			return nil, fmt.Errorf("a file cannot describe the ACL %s, because Apache Kafka has no such kind", human.Text(transfer.ACLText(b)))
+			return nil, fmt.Errorf("a file cannot describe the ACL %s, because Apache Kafka has no such kind", human.Text(b.String()))
 		}
 		b.Operation = 0
 		if i, has := indexOf[b]; has {
@@ -89,15 +85,15 @@ func ACLsOf(bindings []archive.ACL) ([]ACL, error) {
 	return out, nil
 }
 
-func aclOf(b archive.ACL) ACL {
+func aclOf(b acl.Binding) ACL {
 	a := ACL{Principal: b.Principal, Prefixed: b.Pattern == int8(kmsg.ACLResourcePatternTypePrefixed)}
 	if name := a.resourceNames()[kmsg.ACLResourceType(b.Resource)]; name != nil {
 		*name = b.Name
 	} else {
 		a.Cluster = true
 	}
-	if i := int(b.Operation) - firstOperation; i >= 0 && i < len(operations) {
-		a.Operations = []string{operations[i]}
+	if word := acl.OperationWord(kmsg.ACLOperation(b.Operation)); slices.Contains(operations, word) {
+		a.Operations = []string{word}
 	}
 	if b.Permission == int8(kmsg.ACLPermissionTypeDeny) {
 		a.Permission = "deny"

@@ -12,8 +12,8 @@ import (
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/sasl"
 	"github.com/gregorbroker/gregor/tools/admin/config"
+	"github.com/gregorbroker/gregor/tools/admin/quota"
 	"github.com/gregorbroker/gregor/tools/transfer"
-	"github.com/gregorbroker/gregor/tools/transfer/archive"
 )
 
 // maxTextBytes is the longest string of Kafka's protocol.
@@ -206,7 +206,7 @@ func parseACL(e *entry) ACL {
 		e.fail("", `this ACL names %d resources: give it one topic, group, transactionalId or "cluster: true"`, resources)
 	}
 	for _, b := range a.Bindings() {
-		e.declare("ACL " + transfer.ACLText(b))
+		e.declare("ACL " + b.String())
 	}
 	return a
 }
@@ -227,7 +227,7 @@ func parseQuota(e *entry) Quota {
 		e.fail("", "it is not clear whom this quota limits: name a user, a clientId or both, or only an ip")
 	}
 	for _, key := range slices.Sorted(maps.Keys(q.Config)) {
-		e.declare("quota " + transfer.QuotaName(archive.Quota{Entity: entity, Key: key}))
+		e.declare("quota " + transfer.QuotaName(quota.Quota{Entity: entity, Key: key}))
 	}
 	return q
 }

@@ -37,12 +37,13 @@ var resourceTypes = []resourceType{
 func newResourceType(kind kmsg.ACLResourceType, noun string) resourceType {
 	t := resourceType{name: kind.String(), one: noun, all: noun + "s"}
 	for _, op := range acl.OperationsOn(kind) {
-		t.operations = append(t.operations, op.String())
+		t.operations = append(t.operations, acl.OperationName(op))
 	}
 	return t
 }
 
-var operations = strings.Fields("ALL READ WRITE CREATE DELETE ALTER DESCRIBE ALTER_CONFIGS DESCRIBE_CONFIGS CLUSTER_ACTION IDEMPOTENT_WRITE CREATE_TOKENS DESCRIBE_TOKENS")
+var operations = strings.Fields("ALL READ WRITE CREATE DELETE ALTER DESCRIBE ALTER_CONFIGS DESCRIBE_CONFIGS " +
+	"CLUSTER_ACTION IDEMPOTENT_WRITE CREATE_TOKENS DESCRIBE_TOKENS TWO_PHASE_COMMIT")
 
 func typeOf(name string) (_ resourceType, known bool) {
 	if i := slices.IndexFunc(resourceTypes, func(t resourceType) bool { return t.name == name }); i >= 0 {

@@ -270,20 +270,24 @@ func (j *job) readSettings(ctx context.Context, t *archive.Topic) error {
 	return nil
 }
 
-func (j *job) readUsers(ctx context.Context) (err error) {
-	j.run.Users, err = transfer.Credentials(ctx, j.cl)
+func (j *job) readUsers(ctx context.Context) error {
+	users, err := transfer.Credentials(ctx, j.cl)
+	j.run.Users = transfer.SavedUsers(users)
 	return j.unlessUnavailable("SCRAM users", err)
 }
 
-func (j *job) readACLs(ctx context.Context) (err error) {
-	if j.run.ACLs, err = transfer.ACLs(ctx, j.cl); errors.Is(err, kerr.SecurityDisabled) {
+func (j *job) readACLs(ctx context.Context) error {
+	acls, err := transfer.ACLs(ctx, j.cl)
+	j.run.ACLs = transfer.SavedACLs(acls)
+	if errors.Is(err, kerr.SecurityDisabled) {
 		return nil
 	}
 	return j.unlessUnavailable("ACLs", err)
 }
 
-func (j *job) readQuotas(ctx context.Context) (err error) {
-	j.run.Quotas, err = transfer.Quotas(ctx, j.cl)
+func (j *job) readQuotas(ctx context.Context) error {
+	quotas, err := transfer.Quotas(ctx, j.cl)
+	j.run.Quotas = transfer.SavedQuotas(quotas)
 	return j.unlessUnavailable("quotas", err)
 }
 

@@ -40,7 +40,7 @@ func (r *restorer) restoreGroupSettings(ctx context.Context, isChosen func(group
 
 // restoreAccess adds quotas and ACLs last, because they may limit this command.
 func (r *restorer) restoreAccess(ctx context.Context) error {
-	users, quotas, acls := r.run.Users, r.run.Quotas, r.run.ACLs
+	users, quotas, acls := transfer.AccessOf(r.run)
 	if len(users) > 0 {
 		r.note("Added users get their passwords of %s. Repeat later changes with 'gregor user set-password' or 'gregor user delete'.",
 			r.run.Time.UTC().Format(time.RFC3339))
