@@ -291,6 +291,49 @@ func TestExportCarriesTheRetentionOfTheBrokers(t *testing.T) {
 	s.expect("No changes", "admin", exported, "--check", "--prune=settings", "--scope=*")
 }
 
+func TestCheckNeedsOnlyTheRightsThatItNames(t *testing.T) {
+	s := start(t, 1)
+	save(t, s.dir, "password", "secret")
+	const file = `topics: [{name: t}]
+queues: [{name: q, topics: t, config: {errors.deadletterqueue.topic.name: dlq.t}}]
+users: [{name: app, passwordFile: password}]
+quotas: [{user: app, config: {request_percentage: 1}}]`
+	s.expect("needs DESCRIBE, DESCRIBE_CONFIGS on the cluster", "ci", file, "--check")
+	s.expect("Applied", "admin", `acls:
+- {principal: User:ci, operations: [describe, describe-configs], cluster: true}
+- {principal: User:ci, operations: [describe, describe-configs], topic: '*'}
+- {principal: User:ci, operations: [describe, describe-configs], group: '*'}`, "--execute")
+	s.expect("the cluster differs", "ci", file, "--check")
+	s.expect("Applied", "admin", file, "--execute")
+	s.expect("No changes", "ci", file, "--check")
+}
+
+func TestCheckSeesTheReplicasOfEveryPartition(t *testing.T) {
+	s := start(t, 2)
+	s.CreateTopic("t", nil, []int32{1}, []int32{2})
+	s.Must(s.WaitInSync(s.Ctx))
+	const file = "topics: [{name: t, replicas: 1}]"
+	s.expect("No changes", "admin", file, "--check")
+	_, err := s.Admin.AlterPartitionAssignments(s.Ctx, kadm.AlterPartitionAssignmentsReq{"t": {1: {2, 1}}})
+	s.Must(err)
+	s.Until("the new replica is in sync", func() bool {
+		topics, err := s.Admin.ListTopics(s.Ctx, "t")
+		return err == nil && len(topics["t"].Partitions[1].ISR) == 2
+	})
+	s.Must(s.WaitInSync(s.Ctx))
+	s.expect("and in the replicas of t", "admin", file, "--check")
+	s.expect("<nil>", "admin", file, "--check", "--keep-layout")
+}
+
+func TestProtectedRecordsNeedAConfirmation(t *testing.T) {
+	s := start(t, 1)
+	s.expect("Applied", "admin", "topics: [{name: a}, {name: b}]", "--execute", "--protect-records")
+	const file = "topics: [{name: a, config: {retention.ms: 1h}}, {name: b, config: {retention.ms: 1h}}]"
+	s.expect("add --confirm-deletion b", "admin", file, "--execute", "--protect-records", "--confirm-deletion=a")
+	s.expect("Applied 2 changes", "admin", file, "--execute", "--protect-records", "--confirm-deletion=a, b")
+	s.expect("Planned 2 changes", "admin", "topics: [{name: a}, {name: b}]", "--prune=settings", "--scope=a, b")
+}
+
 func TestFolderAsPeopleSaveIt(t *testing.T) {
 	dir := t.TempDir()
 	save(t, dir, "a.YML", "\ufefftopics:\r\n- name: a\r\n")

@@ -116,7 +116,8 @@ func (r *reader) readTopics(ctx context.Context, names []string) error {
 	for _, t := range list {
 		isInternal := t.Internal || admin.IsInternalTopic(t.Topic)
 		if names != nil || !isInternal {
-			topics[t.Topic] = plan.Topic{Partitions: len(t.Partitions), Replicas: t.Replicas}
+			topics[t.Topic] = plan.Topic{Partitions: len(t.Partitions), Replicas: t.Replicas,
+				OtherReplicas: t.OtherReplicas()}
 		}
 	}
 	for name, settings := range transfer.ReadSettings(ctx, r.Client, slices.Collect(maps.Keys(topics))) {

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bufio"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -53,6 +54,9 @@ type applyFlags struct {
 	prune, scope []string
 	check        bool
 	keepsLayout  bool
+
+	protectsRecords bool
+	confirmed       []string
 }
 
 // ApplyCommand returns gregor apply.
@@ -70,12 +74,24 @@ func ApplyCommand() *cobra.Command {
 	command.Previews(cmd, "make the changes")
 	cmd.Flags().BoolVar(&f.check, "check", false, "exit with 3 if the cluster differs from the files")
 	cmd.Flags().BoolVar(&f.keepsLayout, "keep-layout", false, "only warn of a topic that has more partitions or another replication factor")
+	cmd.Flags().BoolVar(&f.protectsRecords, "protect-records", false,
+		"make --execute change nothing if a change can delete records, unless --confirm-deletion names it")
+	cmd.Flags().StringSliceVar(&f.confirmed, "confirm-deletion", nil,
+		"`names` of the topics and queues whose changes may delete records despite --protect-records, comma separated")
 	cmd.Flags().StringSliceVar(&f.prune, "prune", nil, "`kinds` to remove unless they are declared: users, acls, quotas or settings, comma separated")
 	cmd.Flags().StringSliceVar(&f.scope, "scope", nil, "`prefixes` of the names that --prune may remove, comma separated, or '*' for all")
 	return cmd
 }
 
 func (f *applyFlags) validate(cmd *cobra.Command) error {
+	for _, list := range [][]string{f.prune, f.scope, f.confirmed} {
+		for i := range list {
+			list[i] = strings.TrimSpace(list[i])
+		}
+	}
+	if len(f.confirmed) > 0 && !f.protectsRecords {
+		return human.Usage("--confirm-deletion has no effect alone: add --protect-records")
+	}
 	for _, kind := range f.prune {
 		if !slices.Contains([]string{plan.Users, plan.ACLs, plan.Quotas, plan.Settings}, kind) {
 			return human.Usage("--prune %q: write users, acls, quotas or settings", kind)
@@ -122,6 +138,9 @@ func (f *applyFlags) run(cmd *cobra.Command, paths []string) error {
 	}
 	defer r.Client.Close()
 	p, err := r.Plan(cmd.Context(), file)
+	if err != nil && r.DryRun {
+		return errors.New(WithCures(cmd.Context(), "export", err)) // a plan needs only the rights to read
+	}
 	if err != nil {
 		return err // without the brokers' addresses, because editors expect FILE:LINE first
 	}
@@ -162,13 +181,21 @@ func (f *applyFlags) finish(cmd *cobra.Command, r *apply.Run, p *plan.Plan) erro
 	if slices.ContainsFunc(p.Changes, func(c plan.Change) bool { return c.DeletesRecords }) {
 		count += " (the marked ones can delete records)"
 	}
+	isConfirmed := func(name string) bool { return slices.Contains(f.confirmed, name) }
+	unconfirmed := slices.DeleteFunc(p.DeletingNames(), isConfirmed)
 	switch {
+	case f.check && len(p.UnevenTopics) > 0:
+		err := fmt.Errorf("the cluster differs by %s, and in the replicas of %s", count, human.Some(p.UnevenTopics))
+		return child.StatusError{Status: driftStatus, Err: err}
 	case len(p.Changes) == 0:
 		printNotes(cmd, "No changes.")
 	case f.check:
 		return child.StatusError{Status: driftStatus, Err: fmt.Errorf("the cluster differs by %s", count)}
 	case r.DryRun:
 		printNotes(cmd, "Planned "+count+". Nothing was changed: add --execute.")
+	case f.protectsRecords && len(unconfirmed) > 0:
+		return fmt.Errorf("nothing was changed, because the marked changes can delete records: "+
+			"correct the file, or add --confirm-deletion %s", human.Text(strings.Join(unconfirmed, ",")))
 	default:
 		if err := f.cluster.NameCluster(cmd.Context(), cmd, r.Client); err != nil {
 			return f.cluster.Error(err)

@@ -47,6 +47,19 @@ type Topic struct {
 	Partitions      []Partition       `json:"partitions"`
 }
 
+// OtherReplicas counts the partitions whose number of replicas, after their move, is not t.Replicas.
+// Surplus replicas count only if all are in sync, because a user without DESCRIBE on the cluster sees no moves.
+func (t Topic) OtherReplicas() (partitions int) {
+	for _, p := range t.Partitions {
+		replicas := len(moves.Without(p.Replicas, p.Removing))
+		hasSurplus := replicas > t.Replicas && len(p.InSync) == len(p.Replicas)
+		if replicas < t.Replicas || hasSurplus {
+			partitions++
+		}
+	}
+	return partitions
+}
+
 // Partition is a partition of a topic. Start and End are -1 if they are not known.
 type Partition struct {
 	Partition int32   `json:"partition"`

@@ -7,6 +7,7 @@ package plan
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/gregorbroker/gregor/tools/admin/acl"
@@ -37,8 +38,10 @@ type State struct {
 
 // Topic is an existing topic.
 type Topic struct {
-	Partitions, Replicas int
+	Partitions, Replicas int // Replicas is that of partition 0
 	transfer.Settings
+	// OtherReplicas counts the partitions with another number of replicas, as after an interrupted reassignment.
+	OtherReplicas int
 }
 
 // Queue is a share group. It can have settings before it exists, and has no topics then.
@@ -99,13 +102,14 @@ const Add, Alter, Remove = "add", "change", "remove"
 
 // Change is one line of a plan. Its JSON names must not change, because scripts use them.
 type Change struct {
-	Action         string `json:"action"`
-	Kind           string `json:"kind"` // topic, queue, user, acl or quota
-	Name           string `json:"name"`
-	Key            string `json:"key,omitempty"`
-	Old            string `json:"old,omitempty"`
-	New            string `json:"new,omitempty"`
-	DeletesRecords bool   `json:"deletesRecords,omitempty"`
+	Action          string `json:"action"`
+	Kind            string `json:"kind"` // topic, queue, user, acl or quota
+	Name            string `json:"name"`
+	Key             string `json:"key,omitempty"`
+	Old             string `json:"old,omitempty"`
+	New             string `json:"new,omitempty"`
+	DeletesRecords  bool   `json:"deletesRecords,omitempty"`
+	LocksOutClients bool   `json:"locksOutClients,omitempty"`
 }
 
 // String returns a line of a diff.
@@ -116,20 +120,42 @@ func (c Change) String() string {
 		text += ": " + c.Key
 	}
 	if c.Action == Alter && c.Old != "" {
-		text += " " + c.Old + " -> " + c.New
+		text += " " + withUnit(c.Key, c.Old) + " -> " + withUnit(c.Key, c.New)
 	} else if value := c.Old + c.New; value != "" {
-		text += " " + value
+		text += " " + withUnit(c.Key, value)
 	}
 	if c.DeletesRecords {
 		text += "  (CAN DELETE RECORDS)"
 	}
+	if c.LocksOutClients {
+		text += "  (LOCKS OUT CLIENTS WITH THE OLD PASSWORD)"
+	}
 	return human.Text(text)
+}
+
+// withUnit adds a time in the largest unit that needs no rounding, as in "2592000000 (30d)".
+func withUnit(key, value string) string {
+	ms, err := strconv.ParseInt(value, 10, 64)
+	if err != nil || ms <= 0 || !strings.HasSuffix(key, ".ms") {
+		return value
+	}
+	for _, unit := range []struct {
+		name string
+		ms   int64
+	}{{"d", 86_400_000}, {"h", 3_600_000}, {"min", 60_000}, {"s", 1000}} {
+		if ms%unit.ms == 0 {
+			return fmt.Sprintf("%s (%d%s)", value, ms/unit.ms, unit.name)
+		}
+	}
+	return value
 }
 
 // Plan lists the differences: Changes for the reader, and the other fields for the requests.
 type Plan struct {
 	Changes  []Change
 	Warnings []string
+	// UnevenTopics have the declared number of replicas in only some partitions. No plan repairs that.
+	UnevenTopics []string
 
 	NewTopics, GrownTopics []spec.Topic
 	TopicEdits             []Edit
@@ -140,6 +166,16 @@ type Plan struct {
 	NewACLs, RemovedACLs   []acl.Binding
 	Quotas                 []QuotaChange
 	RemovedQuotas          []quota.Quota
+}
+
+// DeletingNames returns the topics and queues with a change that can delete records.
+func (p *Plan) DeletingNames() (names []string) {
+	for _, c := range p.Changes {
+		if c.DeletesRecords {
+			names = append(names, c.Name)
+		}
+	}
+	return slices.Compact(names)
 }
 
 // Edit changes the settings of a topic or a queue.

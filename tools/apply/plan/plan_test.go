@@ -44,12 +44,12 @@ func TestTopicsAndQueues(t *testing.T) {
 	}
 	s := &State{
 		Topics: map[string]Topic{
-			"t":      {3, 2, with("leader.replication.throttled.replicas", "0:1")},
-			"ratio":  {1, 1, with("min.cleanable.dirty.ratio", "0.5")},
-			"kept":   {1, 1, with("retention.ms", "-1")},
-			"lag":    {1, 1, with("min.compaction.lag.ms", "9")},
-			"vendor": {1, 1, with("vendor.type", "x")},
-			"copy":   {1, 1, with("gregor.mirror.source", "a")},
+			"t":      {Partitions: 3, Replicas: 2, Settings: with("leader.replication.throttled.replicas", "0:1")},
+			"ratio":  {Partitions: 1, Replicas: 1, Settings: with("min.cleanable.dirty.ratio", "0.5")},
+			"kept":   {Partitions: 1, Replicas: 1, Settings: with("retention.ms", "-1")},
+			"lag":    {Partitions: 1, Replicas: 1, Settings: with("min.compaction.lag.ms", "9")},
+			"vendor": {Partitions: 1, Replicas: 1, Settings: with("vendor.type", "x")},
+			"copy":   {Partitions: 1, Replicas: 1, Settings: with("gregor.mirror.source", "a")},
 		},
 		Queues: map[string]Queue{
 			"q":      {Topics: []string{"t"}, Settings: with("share.isolation.level", "read_uncommitted")},
@@ -62,8 +62,8 @@ func TestTopicsAndQueues(t *testing.T) {
 		{"topics: [{name: ratio, config: {min.cleanable.dirty.ratio: .50}}]", ""},
 		{"topics: [{name: vendor, config: {vendor.type: x}}]", ""},
 		{"topics: [{name: t, config: {min.insync.replicas: ' 2'}}]", "+ topic t: min.insync.replicas 2"},
-		{"topics: [{name: t, config: {retention.ms: 8d}}]", "+ topic t: retention.ms 691200000"},
-		{"topics: [{name: t, config: {retention.ms: 1d}}]", "+ topic t: retention.ms 86400000  (CAN DELETE RECORDS)"},
+		{"topics: [{name: t, config: {retention.ms: 8d}}]", "+ topic t: retention.ms 691200000 (8d)"},
+		{"topics: [{name: t, config: {retention.ms: 1d}}]", "+ topic t: retention.ms 86400000 (1d)  (CAN DELETE RECORDS)"},
 		{"topics: [{name: lag, config: {min.compaction.lag.ms: 0}}]", "~ topic lag: min.compaction.lag.ms 9 -> 0  (CAN DELETE RECORDS)"},
 		{"topics: [{name: kept}]", "- topic kept: retention.ms -1  (CAN DELETE RECORDS)"},
 		{"topics: [{name: new, config: {retention.ms: 1}}]", "+ topic new\n+ topic new: retention.ms 1"},
@@ -72,6 +72,8 @@ func TestTopicsAndQueues(t *testing.T) {
 		{"topics: [{name: t, replicas: 3}]", "f:1: the replication factor of t is 2: write that, or first run 'gregor topic set-replicas t 3'"},
 		{"topics:\n- name: t\n  config:\n    retension.ms: 1", "f:4: a topic has no setting retension.ms: write retention.ms"},
 		{"topics: [{name: t, config: {retention.ms: 6m}}]", "f:1: retention.ms=6m: m could mean months…"},
+		{"topics: [{name: t, config: {retention.hours: 168}}]",
+			`f:1: a topic has no setting retention.hours: write "retention.ms: 168h"`},
 		{"topics: [{name: a.b}, {name: a_b}]", "f:1: the topic a_b collides with a.b…"},
 		{"topics: [{name: copy, partitions: 2}]", "f:1: a mirror or a restore manages…"},
 		{"queues: [{name: q, topics: t}]", "~ queue q: share.isolation.level read_uncommitted -> read_committed"},
@@ -118,7 +120,7 @@ func TestTopicDefaultsAreSetWhereTheBrokersDiffer(t *testing.T) {
 
 func TestInternalTopicsOnlyGetSettings(t *testing.T) {
 	compacted := transfer.Settings{Own: map[string]string{"cleanup.policy": "compact"}}
-	s := &State{Topics: map[string]Topic{"__consumer_offsets": {50, 3, compacted}}}
+	s := &State{Topics: map[string]Topic{"__consumer_offsets": {Partitions: 50, Replicas: 3, Settings: compacted}}}
 	for _, c := range [][2]string{
 		{"topics: [{name: __consumer_offsets, config: {segment.ms: 9}}]", "+ topic __consumer_offsets: segment.ms 9"},
 		{"topics: [{name: __consumer_offsets, partitions: 51}]", "f:1: the internal topic __consumer_offsets has 50 partitions…"},
@@ -178,7 +180,7 @@ func TestPruningOfAccess(t *testing.T) {
 }
 
 func TestPasswords(t *testing.T) {
-	const changed = "~ user u: password"
+	const changed = "~ user u: password  (LOCKS OUT CLIENTS WITH THE OLD PASSWORD)"
 	for name, c := range map[string]struct {
 		present          User
 		want, wantIfKept string
@@ -188,7 +190,7 @@ func TestPasswords(t *testing.T) {
 		"manual":          {User{Password: Different, IsManual: true}, changed, ""},
 		"manual and same": {User{Password: Same, IsManual: true}, "", "~ user u: password source manual -> file"},
 		"rotating":        {User{Password: Same, IsManual: true, IsRotating: true}, "", ""},
-		"unknown":         {User{}, changed, ""},
+		"unknown":         {User{}, "~ user u: password", ""},
 	} {
 		c.present.Iterations = map[string]int32{spec.Mechanisms[0]: 4096, spec.Mechanisms[1]: 4096}
 		s := &State{Users: map[string]User{"u": c.present}}

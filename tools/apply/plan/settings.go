@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -100,12 +101,28 @@ func (p *planner) checkSetting(r resource, key, text string) string {
 	value, err := canonical(r.kind.keys, key, text)
 	switch {
 	case !isKnown && r.effective(key) == nil:
-		fix := cmp.Or(configs.Nearest(r.kind.keys, key), "a key of docs/reference/configuration.md")
+		fix := cmp.Or(inMilliseconds(r.kind.keys, key, text), configs.Nearest(r.kind.keys, key),
+			"a key of docs/reference/configuration.md")
 		p.problems.Add(r.at.Of(key), "a %s has no setting %s: write %s", r.kind.noun, key, fix)
 	case err != nil:
 		p.problems.Add(r.at.Of(key), "%v", err)
 	}
 	return value
+}
+
+// inMilliseconds returns the setting that a key with another unit, or a key of the brokers, stands for. It may be "".
+func inMilliseconds(kind configs.Kind, key, value string) string {
+	units := map[string]string{".days": "d", ".hours": "h", ".minutes": "min", ".seconds": "s", ".ms": ""}
+	suffix := key[max(strings.LastIndex(key, "."), 0):]
+	unit, isTime := units[suffix]
+	name := strings.TrimSuffix(strings.TrimPrefix(key, "log."), suffix) + ".ms"
+	if _, isKnown := configs.Lookup(kind, name); !isTime || !isKnown {
+		return ""
+	}
+	if n, err := strconv.Atoi(value); err == nil && n > 0 {
+		value += unit
+	}
+	return `"` + name + ": " + value + `"`
 }
 
 // canonical returns a value as brokers show it, so that 7d equals 604800000, and .5 equals 0.5.

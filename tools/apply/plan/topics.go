@@ -88,6 +88,12 @@ func (p *planner) planLayout(t spec.Topic, present Topic) {
 	if t.Replicas > 0 && t.Replicas != present.Replicas {
 		p.rejectLayout(t.At.Of("replicas"), "the replication factor of %s is %d: write that, or first run 'gregor topic set-replicas %[1]s %[3]d'",
 			t.Name, present.Replicas, t.Replicas)
+	} else if t.Replicas > 0 && present.OtherReplicas > 0 {
+		p.warn(t.At.Of("replicas").Sprintf("the replication factor of %s is not %d in %d of its partitions: "+
+			"run 'gregor topic set-replicas %[1]s %[2]d'", t.Name, t.Replicas, present.OtherReplicas))
+		if !p.KeepsLayout {
+			p.UnevenTopics = append(p.UnevenTopics, t.Name)
+		}
 	}
 	switch {
 	case t.Partitions == 0 || t.Partitions == present.Partitions:
