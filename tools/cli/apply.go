@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"runtime/debug"
 	"slices"
 	"strings"
 
@@ -22,11 +23,15 @@ import (
 // driftStatus lets a script tell a difference from a failure.
 const driftStatus = 3
 
+// parseMemoryBytes keeps the garbage collector from doubling the memory of the largest files.
+const parseMemoryBytes = 700 << 20
+
 const applyHelp = `Compares the cluster with YAML files of topics, queues, users, ACLs and quotas, and prints the plan.
 With --execute it makes the changes. It never deletes a topic or a queue. docs/guide/apply.md describes the file.
 
 A folder stands for its *.yaml and *.yml files, also in subfolders, except for hidden ones. A file has at most
-16 MiB, and at most 64 MiB and 50 levels with its aliases expanded. Top-level keys with x- may hold anchors.
+16 MiB and 1.5 million values, counted by its commas, colons, brackets and list dashes. With its aliases expanded,
+it has at most 64 MiB and 50 levels. Top-level keys with x- may hold anchors.
 
 --scope is compared with the name of a user, the resource of an ACL, the user (or else the client id or address)
 of a quota, and the declared topic or queue of a setting. Only '*' includes default quotas, and ACLs on the
@@ -116,7 +121,10 @@ func (f *applyFlags) run(cmd *cobra.Command, paths []string) error {
 	if err := f.validate(cmd); err != nil {
 		return err
 	}
+	limit := debug.SetMemoryLimit(-1)
+	debug.SetMemoryLimit(min(limit, parseMemoryBytes))
 	file, err := apply.Load(paths)
+	debug.SetMemoryLimit(limit)
 	if err != nil {
 		return err
 	}

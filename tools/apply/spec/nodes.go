@@ -21,6 +21,8 @@ const (
 	MaxBytes = 16 << 20
 	// maxExpandedBytes limits a file in which each alias is replaced by its value. Each value counts nodeBytes more than its text.
 	maxExpandedBytes, nodeBytes = 64 << 20, 16
+	// maxValues limits the memory for one file to less than 1 GiB, because the library needs up to 350 bytes for each.
+	maxValues = 1_500_000
 	// maxDepth ends an alias that contains itself.
 	maxDepth = 50
 
@@ -36,7 +38,7 @@ var (
 
 // documents returns the root of each document in a file.
 func (p *parser) documents(text []byte) (roots []*yaml.Node) {
-	if !p.checkCharacters(text) {
+	if !p.checkCharacters(text) || !p.checkValues(text) {
 		return nil
 	}
 	budget := maxExpandedBytes
@@ -53,6 +55,18 @@ func (p *parser) documents(text []byte) (roots []*yaml.Node) {
 		}
 		roots = append(roots, document.Content...)
 	}
+}
+
+// checkValues counts the characters that can begin a value, because the library builds the whole tree without a limit.
+func (p *parser) checkValues(text []byte) bool {
+	values := 0
+	for _, mark := range []string{",", ":", "?", "[", "{", "- ", "-\t", "-\r", "-\n"} {
+		values += bytes.Count(text, []byte(mark))
+	}
+	if values > maxValues {
+		p.Add(p.at(1), "the file has more than %d values: split it", maxValues)
+	}
+	return values <= maxValues
 }
 
 // checkCharacters exists because the library reports no line for a wrong character.

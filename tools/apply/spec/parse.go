@@ -30,9 +30,10 @@ type Source struct {
 
 type parser struct {
 	Problems
-	name     string // of the current file
-	entries  int    // in the current file
-	declared map[string]Position
+	name       string // of the current file
+	entries    int    // in the current file
+	hasAnchors bool   // the current file may use a list twice
+	declared   map[string]Position
 }
 
 // Parse merges files. Its error has one line for each mistake.
@@ -41,6 +42,7 @@ func Parse(sources ...Source) (*File, error) {
 	p := &parser{declared: map[string]Position{}}
 	for _, s := range sources {
 		p.name, p.entries = s.Name, 0
+		p.hasAnchors = slices.Contains(s.Text, '&')
 		for _, root := range p.documents(s.Text) {
 			e := p.entryOf(root)
 			// As in Docker Compose, a key with x- only holds anchors.
@@ -74,8 +76,14 @@ func appendSection[T any](list []T, root *entry, key string, parse func(*entry) 
 		list = []T{}
 	}
 	root.parser.entries += len(n.Content)
-	for _, item := range n.Content {
-		list = append(list, parse(root.parser.entryOf(item)))
+	for i, item := range n.Content {
+		parsed := parse(root.parser.entryOf(item))
+		if len(root.parser.lines) == 0 { // nobody uses the entries of an invalid file
+			list = append(list, parsed)
+		}
+		if !root.parser.hasAnchors {
+			n.Content[i] = nil // frees the tree while the list grows
+		}
 	}
 	return list
 }

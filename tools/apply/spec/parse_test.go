@@ -87,3 +87,11 @@ func TestAnyNameSurvivesAnExport(t *testing.T) {
 	}
 	rapid.Check(t, func(t *rapid.T) { check(t, rapid.StringN(1, 20, -1).Draw(t, "name")) })
 }
+
+func TestTooManyValuesAreRejectedBeforeParsing(t *testing.T) {
+	text := "x-unclosed: [" + strings.Repeat("a,", maxValues)
+	_, err := Parse(Source{Name: "f", Text: []byte(text)})
+	if err == nil || !strings.Contains(err.Error(), "values: split it") {
+		t.Errorf("got %v", err)
+	}
+}
