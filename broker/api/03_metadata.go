@@ -200,6 +200,9 @@ func (m *metadata) writeByName(w *metadataWriter, img *image.Image, c *conn.Call
 			w.missing(kerr.InvalidTopicException.Code, name, ids.TopicID{})
 		} else {
 			w.missing(kerr.UnknownTopicOrPartition.Code, name, ids.TopicID{})
+			if c.Conn != nil {
+				c.Conn.Usage.NameRefusal(kerr.UnknownTopicOrPartition.Code, *name, "")
+			}
 			create = append(create, *name)
 		}
 	}

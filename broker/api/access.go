@@ -10,6 +10,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/frame"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/protocol/usage"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -45,7 +46,8 @@ type access struct {
 	client  authz.Client
 	header  *frame.Header
 	auditor Auditor
-	counts  *Authorizer // counts the decisions; nil = they are not counted
+	usage   *usage.Meter // gets the denied names; it may be nil
+	counts  *Authorizer  // counts the decisions; nil = they are not counted
 	// granted gets the operations that the client may perform. It is nil unless the audit log needs them.
 	granted *[]authz.Grant
 }
@@ -61,7 +63,8 @@ func (z *Authorizer) of(c *conn.Call) access {
 	if c.Conn.IsTrusted() {
 		return access{}
 	}
-	return access{rules: z.Rules(), client: ClientOf(c), header: &c.Header, auditor: z.Auditor, counts: z}
+	return access{rules: z.Rules(), client: ClientOf(c), header: &c.Header, auditor: z.Auditor, counts: z,
+		usage: &c.Conn.Usage}
 }
 
 // describes returns a function that reports whether the client of a request may describe a topic. The
@@ -112,6 +115,14 @@ func (a *access) allows(op kmsg.ACLOperation, t kmsg.ACLResourceType, name strin
 	if !allowed && a.auditor != nil {
 		a.auditor.Denied(&a.client, a.header, op, t, name, by)
 	}
+	if !allowed && a.usage != nil {
+		switch t {
+		case kmsg.ACLResourceTypeTopic:
+			a.usage.NameRefusal(deniedBy(t).Code, name, "")
+		case kmsg.ACLResourceTypeGroup:
+			a.usage.NameRefusal(deniedBy(t).Code, "", name)
+		}
+	}
 	return allowed
 }
 
@@ -119,6 +130,7 @@ func (a *access) allows(op kmsg.ACLOperation, t kmsg.ACLResourceType, name strin
 // failed check, so that the failure is not recorded in the audit log.
 func (a access) quiet() *access {
 	a.auditor = nil
+	a.usage = nil
 	return &a
 }
 

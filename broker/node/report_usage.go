@@ -28,6 +28,8 @@ func (s *services) usage(client *authz.Client, wanted extensions.UsageRequest) [
 		for i := range p.Rows {
 			row := &p.Rows[i]
 			row.Topic, row.Group = visible(kmsg.ACLResourceTypeTopic, row.Topic), visible(kmsg.ACLResourceTypeGroup, row.Group)
+			row.Refusal.Topic = visible(kmsg.ACLResourceTypeTopic, row.Refusal.Topic)
+			row.Refusal.Group = visible(kmsg.ACLResourceTypeGroup, row.Refusal.Group)
 		}
 	}
 	return periods

@@ -41,6 +41,9 @@ type UsageRow struct {
 type Refusal struct {
 	Key  int16 `json:"key"`
 	Code int16 `json:"code"`
+	// Topic or Group is the name that is unknown or denied. Earlier releases send neither.
+	Topic string `json:"topic,omitempty"`
+	Group string `json:"group,omitempty"`
 }
 
 // UsageCounts is indexed by UsageCounter. A reader ignores the counters that a later release has appended.

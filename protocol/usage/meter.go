@@ -20,7 +20,8 @@ type Meter struct {
 	row       Row
 	hasID     bool
 	topics    map[string]*topicCounts
-	committed map[uint64]int64 // see Committed
+	committed map[uint64]int64   // see Committed
+	named     extensions.Refusal // see NameRefusal
 	// The time between these two is a part of a pause that is not counted yet. A pause can last for many periods.
 	pausedFrom, pausedUntil time.Time
 }
@@ -105,6 +106,9 @@ func (m *Meter) Answered(now time.Time, r Request) {
 		c[extensions.FailedRequests]++
 		if refusal := (extensions.Refusal{Key: int16(r.Key), Code: r.ErrorCode}); FixOf(refusal) != "" {
 			c[extensions.Refusals]++
+			if m.named.Code == refusal.Code {
+				refusal.Topic, refusal.Group = m.named.Topic, m.named.Group
+			}
 			m.row.Refusal = refusal
 		}
 	}
@@ -118,6 +122,14 @@ func (m *Meter) Answered(now time.Time, r Request) {
 	case apikey.Metadata:
 		c[extensions.MetadataRequests]++
 	}
+}
+
+// NameRefusal stores the topic or the group that causes an error code.
+// The name stays until another one replaces it, because several requests can be handled before the first is answered.
+func (m *Meter) NameRefusal(code int16, topic, group string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.named = extensions.Refusal{Code: code, Topic: Shorten(topic), Group: Shorten(group)}
 }
 
 // isWrite reports whether the latency of a request counts. Fetches, joins and heartbeats wait on purpose.

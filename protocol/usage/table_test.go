@@ -108,3 +108,20 @@ func BenchmarkInventedNames(b *testing.B) {
 		open(table, now, Key{ClientID: fmt.Sprint("producer-", i)}).Close(now)
 	}
 }
+
+func TestPipelinedRefusalsKeepTheirName(t *testing.T) {
+	const unknownTopic, deniedGroup = 3, 30
+	now := time.Now()
+	m := open(NewTable(now), now, Key{})
+	m.NameRefusal(unknownTopic, "odrers", "")
+	for range 2 {
+		m.Answered(now, Request{Key: apikey.Metadata, Failed: true, ErrorCode: unknownTopic})
+		if got := m.row.Refusal; got.Topic != "odrers" {
+			t.Errorf("got %v", got)
+		}
+	}
+	m.Answered(now, Request{Key: apikey.Metadata, Failed: true, ErrorCode: deniedGroup})
+	if got := m.row.Refusal; got.Topic != "" {
+		t.Errorf("another error has the name too: %v", got)
+	}
+}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -13,6 +14,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/usage"
 	"github.com/gregorbroker/gregor/tools/admin/top"
+	"github.com/gregorbroker/gregor/tools/human"
 )
 
 // isRefused applies to an application with a refused request in each period.
@@ -26,9 +28,9 @@ func (e *examination) refusals(ctx context.Context) {
 		return
 	}
 	byTopic := e.usageByTopic(ctx)
-	for _, o := range refused[:min(len(refused), maxOffenders)] {
+	for _, o := range e.firstOffenders(refused, "have refused requests") {
 		problem, fix := explainRefusal(o.sum.Refusal)
-		o.habit.problem = problem + " %s"
+		o.habit.problem = strings.ReplaceAll(problem, "%", "%%") + " %s"
 		problem = o.problem()
 		if topics := o.writtenTopics(byTopic); len(topics) > 0 && o.sum.Refusal.Key == kmsg.Produce.Int16() {
 			problem += "; it writes to " + firstOf(topics)
@@ -40,7 +42,13 @@ func (e *examination) refusals(ctx context.Context) {
 // explainRefusal also accepts the errors that only a later release counts.
 func explainRefusal(r extensions.Refusal) (problem, fix string) {
 	err := cmp.Or(kerr.TypedErrorForCode(r.Code), kerr.UnknownServerError)
-	return fmt.Sprintf("the brokers refuse its %s requests with %s", kmsg.NameForKey(r.Key), err.Message),
+	resource := ""
+	if usage.IsExact(r.Topic) {
+		resource = " for the topic " + human.Text(r.Topic)
+	} else if usage.IsExact(r.Group) {
+		resource = " for the group " + human.Text(r.Group)
+	}
+	return fmt.Sprintf("the brokers refuse its %s requests%s with %s", kmsg.NameForKey(r.Key), resource, err.Message),
 		cmp.Or(usage.FixOf(r), "Read its log")
 }
 

@@ -68,7 +68,7 @@ func (r *clientChecks) limitGroupCreator() {
 		return usage.Key{User: k.User, ClientID: k.ClientID}, isCreator
 	}
 	offenders, _ := findOffenders(commitsToNewGroups, []suspectKey{exactNames}, r.samples)
-	for _, o := range offenders[:min(len(offenders), maxOffenders)] {
+	for _, o := range r.firstOffenders(offenders, "commit to new groups") {
 		if !o.isThrottled() {
 			r.note(o.where(), o.problem(), o.habit.fix+o.quotaAdvice())
 		}

@@ -123,11 +123,19 @@ func (r *clientChecks) judge() {
 		writesAgain := o.sum.Counts[extensions.ProduceRequests] > 0 && o.sum.Counts[extensions.FailedRequests] == 0
 		return r.hasNoQuotas && writesAgain
 	})
-	for _, o := range throttled[:min(len(throttled), maxOffenders)] {
+	for _, o := range r.firstOffenders(throttled, "are throttled") {
 		r.warn(o.where(), "the brokers throttle it, because of a quota or a limit of their memory",
 			"See 'gregor top --sort throttled' and 'gregor quota list'. "+
 				"A pause that has begun outlasts its quota, unless the client reconnects")
 	}
+}
+
+// firstOffenders returns the applications that the report names, and notes the number of the others.
+func (r *Report) firstOffenders(all []*suspect, what string) []*suspect {
+	if more := len(all) - maxOffenders; more > 0 {
+		r.note("clients", fmt.Sprintf("%d more %s", more, what), "'gregor top -o json' lists all clients")
+	}
+	return all[:min(len(all), maxOffenders)]
 }
 
 func (r *clientChecks) reportHabit(o *suspect) {
