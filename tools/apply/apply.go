@@ -39,7 +39,7 @@ func (r *Run) Plan(ctx context.Context, f *spec.File) (*plan.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	p, err := plan.Make(f, state, r.Options)
+	p, err := r.planWithinRules(ctx, f, state)
 	if err != nil {
 		return nil, err
 	}
@@ -53,6 +53,26 @@ func (r *Run) Plan(ctx context.Context, f *spec.File) (*plan.Plan, error) {
 		p.Warnings = append(p.Warnings, "the cluster has not validated all changes, because this user may not make them")
 	}
 	return p, errors.Join(s.problems.Err(), r.checkClusterRights(ctx, p))
+}
+
+// planWithinRules plans again as long as the topic rules reject settings that the file only implies.
+func (r *Run) planWithinRules(ctx context.Context, f *spec.File, state *plan.State) (*plan.Plan, error) {
+	state.RejectedLetterTopics = map[string]int{}
+	for {
+		p, err := plan.Make(f, state, r.Options)
+		if err != nil {
+			return nil, err
+		}
+		isFixed := func(t spec.Topic) bool { return !slices.Contains(p.NegotiableTopics, t.Name) }
+		negotiable := slices.DeleteFunc(slices.Clone(p.NewTopics), isFixed)
+		s := &sender{Run: r, plan: &plan.Plan{NewTopics: negotiable}, validateOnly: true}
+		if err := s.createTopics(ctx); err != nil || len(s.againstRules) == 0 {
+			return p, err
+		}
+		for _, name := range s.againstRules {
+			state.RejectedLetterTopics[name]++
+		}
+	}
 }
 
 // checkClusterRights covers the steps that are not validated.

@@ -279,6 +279,23 @@ queues:
 	s.expect("No changes", "admin", s.export(), "--prune=settings", "--scope=*")
 }
 
+func TestDeadLetterTopicKeepsToTheTopicRules(t *testing.T) {
+	s := start(t, 1)
+	s.CreateTopic("large", map[string]string{"max.message.bytes": "3000000"}, []int32{1})
+	rule := kadm.AlterConfig{Name: "gregor.topic.rules.settings", Value: new("max.message.bytes=..1048588")}
+	_, err := s.Admin.AlterBrokerConfigs(s.Ctx, []kadm.AlterConfig{rule})
+	s.Must(err)
+	for _, name := range []string{"plain", "large"} {
+		file := fmt.Sprintf("topics: [{name: %s}]\n"+
+			"queues: [{name: %[1]s, topics: %[1]s, config: {errors.deadletterqueue.topic.name: dlq.%[1]s}}]", name)
+		s.expect("Applied", "admin", file, "--execute")
+		s.expect("No changes", "admin", file, "--check")
+		s.command(fmt.Sprintf("share create other-%s %[1]s --dead-letter-topic dlq.other-%[1]s", name))
+	}
+	s.expect("POLICY_VIOLATION", "admin", `topics: [{name: dlq.own, config: {max.message.bytes: 2000000}}]
+queues: [{name: own, topics: plain, config: {errors.deadletterqueue.topic.name: dlq.own}}]`)
+}
+
 func TestExportCarriesTheRetentionOfTheBrokers(t *testing.T) {
 	old := start(t, 1)
 	_, err := old.Admin.AlterBrokerConfigs(old.Ctx, []kadm.AlterConfig{{Name: "log.retention.ms", Value: new("-1")}})

@@ -36,8 +36,9 @@ type sender struct {
 	plan         *plan.Plan
 	validateOnly bool
 
-	problems  spec.Problems // the entries that the cluster has rejected
-	wasDenied bool          // in a dry run
+	problems     spec.Problems // the entries that the cluster has rejected
+	againstRules []string      // the topics that break a topic rule
+	wasDenied    bool          // in a dry run
 }
 
 // step sends one kind of change. It records the errors of single entries, and returns that of a whole request.
@@ -106,7 +107,11 @@ func (s *sender) createTopics(ctx context.Context) error {
 
 func (s *sender) recordTopics(list []spec.Topic, results map[string]error) {
 	for _, t := range list {
-		s.record(t.At, during("topic "+t.Name, admin.ResultOf(results, t.Name)))
+		err := admin.ResultOf(results, t.Name)
+		if errors.Is(err, kerr.PolicyViolation) {
+			s.againstRules = append(s.againstRules, t.Name)
+		}
+		s.record(t.At, during("topic "+t.Name, err))
 	}
 }
 

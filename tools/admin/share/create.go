@@ -253,9 +253,10 @@ const letterOverhead = 4096
 // defaultMaxMessageBytes is Kafka's default of max.message.bytes.
 const defaultMaxMessageBytes = 1<<20 + 12
 
-// LetterTopicSettings returns the settings of a new dead-letter topic. The arguments are the values of
-// max.message.bytes of the topics that its queues read; "" stands for one that the user may not read.
-func LetterTopicSettings(maxMessageBytes []string) map[string]string {
+// LetterTopicChoices returns the settings of a new dead-letter topic, the best ones first. The others are for a
+// cluster whose topic rules reject them. The arguments are the values of max.message.bytes of the topics that its
+// queues read; "" stands for one that the user may not read.
+func LetterTopicChoices(maxMessageBytes []string) []map[string]string {
 	var largest int64
 	for _, text := range maxMessageBytes {
 		n, err := strconv.ParseInt(text, 10, 32)
@@ -264,12 +265,20 @@ func LetterTopicSettings(maxMessageBytes []string) map[string]string {
 		}
 		largest = max(largest, n)
 	}
-	size := min(cmp.Or(largest, defaultMaxMessageBytes)+letterOverhead, math.MaxInt32)
-	return map[string]string{
-		prop.ErrorsDeadletterqueueGroupEnable.Name(): "true",
-		prop.CleanupPolicy.Name():                    "delete",
-		prop.MaxMessageBytes.Name():                  strconv.FormatInt(size, 10),
+	largest = cmp.Or(largest, defaultMaxMessageBytes)
+	enable, policy := prop.ErrorsDeadletterqueueGroupEnable.Name(), prop.CleanupPolicy.Name()
+	withSize := func(n int64) map[string]string {
+		size := strconv.FormatInt(min(n, math.MaxInt32), 10)
+		return map[string]string{enable: "true", policy: "delete", prop.MaxMessageBytes.Name(): size}
 	}
+	return []map[string]string{
+		withSize(largest + letterOverhead), withSize(largest), {enable: "true", policy: "delete"}, {enable: "true"},
+	}
+}
+
+// SmallLetterTopicWarning describes a dead-letter topic that did not get the first of LetterTopicChoices.
+func SmallLetterTopicWarning(name string) string {
+	return "the topic rules limit the settings of " + name + ", so the dead letter of a large job can lose its content"
 }
 
 // prepareLetterTopic creates a dead-letter topic, or lets an existing topic take letters. It returns the value of
@@ -302,12 +311,26 @@ func (c *Creation) prepareLetterTopic(ctx context.Context, cl *kgo.Client, name 
 	for _, source := range c.Topics {
 		limits = append(limits, strconv.Itoa(maxMessageBytes(ctx, cl, source)))
 	}
-	set := map[string]*string{}
-	for key, value := range LetterTopicSettings(limits) {
-		set[key] = &value
+	return "created", c.createLetterTopic(ctx, cl, name, LetterTopicChoices(limits))
+}
+
+func (c *Creation) createLetterTopic(
+	ctx context.Context, cl *kgo.Client, name string, choices []map[string]string,
+) (err error) {
+	for i, settings := range choices {
+		set := map[string]*string{}
+		for key, value := range settings {
+			set[key] = &value
+		}
+		_, err = topic.Create(ctx, cl, topic.Spec(name, -1, -1, set), topic.How{})
+		if err == nil && i > 0 {
+			c.Warnings = append(c.Warnings, SmallLetterTopicWarning(name))
+		}
+		if !errors.Is(err, kerr.PolicyViolation) {
+			break
+		}
 	}
-	_, err = topic.Create(ctx, cl, topic.Spec(name, -1, -1, set), topic.How{})
-	return "created", err
+	return err
 }
 
 // letterPrefix returns the prefix of dead-letter topics, or "" if the client may not read it.

@@ -60,7 +60,8 @@ func (p *planner) addLetterTopics() {
 
 // completeLetterTopic adds the settings that the file leaves out. An existing topic keeps its size.
 func (p *planner) completeLetterTopic(t *spec.Topic, sourceLimits []string) {
-	settings := share.LetterTopicSettings(sourceLimits)
+	choices := share.LetterTopicChoices(sourceLimits)
+	settings := choices[0]
 	needed := settings[maxBytesKey]
 	if present, exists := p.state.Topics[t.Name]; exists {
 		kept := maps.Clone(present.Own) // declaring these values protects them from pruning
@@ -68,6 +69,15 @@ func (p *planner) completeLetterTopic(t *spec.Topic, sourceLimits []string) {
 		settings = map[string]string{}
 		maps.Copy(settings, kept)
 		settings[takesLettersKey] = "true"
+	} else {
+		rejections := p.state.RejectedLetterTopics[t.Name]
+		settings = choices[rejections]
+		if rejections+1 < len(choices) {
+			p.NegotiableTopics = append(p.NegotiableTopics, t.Name)
+		}
+		if rejections > 0 {
+			p.warn(t.At.Sprintf("%s", share.SmallLetterTopicWarning(t.Name)))
+		}
 	}
 	maps.Copy(settings, t.Config)
 	t.Config = settings

@@ -28,6 +28,8 @@ type State struct {
 
 	// TopicDefaults are the settings that a new topic gets from the brokers. They may be unknown.
 	TopicDefaults map[string]string
+	// RejectedLetterTopics counts, by topic, the elements of share.LetterTopicChoices that the topic rules reject.
+	RejectedLetterTopics map[string]int
 
 	LacksAuthorizer bool
 	// CallerOperations has bit n set if the brokers allow the caller operation n on the cluster.
@@ -156,6 +158,8 @@ type Plan struct {
 	Warnings []string
 	// UnevenTopics have the declared number of replicas in only some partitions. No plan repairs that.
 	UnevenTopics []string
+	// NegotiableTopics are the new dead-letter topics that can get other settings if the topic rules reject these.
+	NegotiableTopics []string
 
 	NewTopics, GrownTopics []spec.Topic
 	TopicEdits             []Edit
