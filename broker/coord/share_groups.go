@@ -181,13 +181,21 @@ func (g shareGroups) startOffset(k sharestate.Key, leader ids.LeaderEpoch) (ids.
 	if reset := g.own(k.Group)[prop.ShareAutoOffsetReset.Name()]; reset == "earliest" {
 		ts = replica.Earliest
 	} else if age, ok := strings.CutPrefix(reset, "by_duration:"); ok {
-		ts = max(0, g.Now().Add(-isoDuration(age)).UnixMilli()) // records have the system time
+		ts = g.Now().Add(-isoDuration(age)).UnixMilli() // records have the system time
+		if ts <= 0 {
+			ts = replica.Earliest
+		}
 	}
-	at, found, err := p.ListOffset(ts, replica.Uncommitted, leader)
-	if err == nil && !found { // all records are older than the requested time
-		at, _, err = p.ListOffset(replica.Latest, replica.Uncommitted, leader)
+	// The end is read first, so that the group does not skip a record that arrives during the search.
+	end, _, err := p.ListOffset(replica.Latest, replica.Uncommitted, leader)
+	if ts == replica.Latest {
+		return end.Offset, err
 	}
-	return at.Offset, err
+	at, found, searchErr := p.ListOffset(ts, replica.Uncommitted, leader)
+	if searchErr == nil && !found { // all records are older than the requested time
+		return end.Offset, err
+	}
+	return at.Offset, searchErr
 }
 
 // isoDuration returns the value of an ISO 8601 duration with days, hours, minutes and seconds. Package

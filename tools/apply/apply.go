@@ -95,6 +95,7 @@ func (r *Run) checkClusterRights(ctx context.Context, p *plan.Plan) error {
 }
 
 // Execute makes the changes. It stops after a step that fails, so it revokes nothing unless all grants have succeeded.
+// It can append to the warnings of the plan.
 func (r *Run) Execute(ctx context.Context, p *plan.Plan) error {
 	s := &sender{Run: r, plan: p}
 	// Users are removed before their ACLs, because a repeated run may take a user without ACLs for a super user.

@@ -55,7 +55,7 @@ quotas: [{user: %[1]s, config: {producer_byte_rate: %[7]s}}]`,
 }
 
 // applyInterrupted stops the execution of a file at one of its requests.
-func (s site) applyInterrupted(text string, requests int32) {
+func (s site) applyInterrupted(text string, requests int32) error {
 	p, err := (&apply.Run{Client: s.Client}).Plan(s.Ctx, s.load(text))
 	s.Must(err)
 	ctx, cancel := context.WithCancel(s.Ctx)
@@ -67,7 +67,17 @@ func (s site) applyInterrupted(text string, requests int32) {
 		}
 	})))
 	defer cl.Close()
-	s.T.Log("interrupted run:", (&apply.Run{Client: cl}).Execute(ctx, p))
+	return (&apply.Run{Client: cl}).Execute(ctx, p)
+}
+
+// applyAgain completes an interrupted run. The last request of that run can still take effect after the next plan.
+func (s site) applyAgain(file string) {
+	s.T.Helper()
+	_, err := s.apply("admin", file, "--execute")
+	if strings.Contains(fmt.Sprint(err), "TOPIC_ALREADY_EXISTS") {
+		_, err = s.apply("admin", file, "--execute")
+	}
+	s.Must(err)
 }
 
 // One cluster gets the commands. The other one gets the file, in two runs of which the first is interrupted.
@@ -109,8 +119,8 @@ func (s site) deploy(random *rand.Rand, name, file string) {
 	var worker *kgo.Client
 	results := make(chan error, jobs)
 	for step, run := range []func(){
-		func() { s.applyInterrupted(file, requests) },
-		func() { s.expect("<nil>", "admin", file, "--execute") },
+		func() { s.T.Log("interrupted run:", s.applyInterrupted(file, requests)) },
+		func() { s.applyAgain(file) },
 		func() {},
 	} {
 		if step == workerStep {
@@ -165,4 +175,68 @@ func (s site) summary(queue string) []any {
 	}
 	settings := transfer.ReadGroupSettings(s.Ctx, s.Client, []string{queue})[queue].Own
 	return []any{s.export(), s.command("acl list"), settings, fmt.Sprint(oldOffsets)}
+}
+
+// startOffsets returns the start of a queue in partition 0 of each topic.
+func (s site) startOffsets(queue string) map[string]int64 {
+	starts := map[string]int64{}
+	for _, t := range share.AskOffsets(s.Ctx, s.Client, queue)[queue].Topics {
+		starts[t.Topic] = t.Partitions[0].StartOffset
+	}
+	return starts
+}
+
+func (s site) offsetReset(queue string) string {
+	return transfer.ReadGroupSettings(s.Ctx, s.Client, []string{queue})[queue].Own["share.auto.offset.reset"]
+}
+
+// The first run is interrupted at each of its requests in turn. A job arrives if that run has created the topic.
+func TestQueueThatSkipsOldRecordsGetsAllOfANewTopic(t *testing.T) {
+	s := start(t, 1)
+	s.CreateTopic("old", nil, []int32{1})
+	s.Must(s.Client.ProduceSync(s.Ctx, &kgo.Record{Topic: "old"}).FirstErr())
+	for reset, option := range map[string]string{
+		"earliest": "from: latest", "latest": "config: {share.auto.offset.reset: latest}",
+	} {
+		for requests, isComplete := int32(1), false; !isComplete; requests++ {
+			name := fmt.Sprint(reset, requests)
+			file := fmt.Sprintf("topics: [{name: %s}]\nqueues: [{name: %[1]s, topics: [%[1]s, old], %s}]", name, option)
+			isComplete = s.applyInterrupted(file, requests) == nil
+			if described, _ := s.Admin.ListTopics(s.Ctx); described.Has(name) {
+				s.Must(s.NewClient().ProduceSync(s.Ctx, &kgo.Record{Topic: name}).FirstErr())
+			}
+			s.applyAgain(file)
+			s.expect("No changes", "admin", file, "--check")
+			if diff := cmp.Diff(map[string]int64{name: 0, "old": 1}, s.startOffsets(name)); diff != "" {
+				t.Fatalf("%s, interrupted at request %d:\n%s", option, requests, diff)
+			}
+			if got := s.offsetReset(name); got != reset {
+				t.Fatalf("%s, interrupted at request %d: the reset is %s", option, requests, got)
+			}
+		}
+	}
+}
+
+func TestWaitingWorkerGetsAllOfANewTopicDespiteItsReset(t *testing.T) {
+	s := start(t, 1)
+	s.heartbeat("q", joinEpoch)
+	const file = "topics: [{name: q}]\nqueues: [{name: q, topics: q, config: {share.auto.offset.reset: latest}}]"
+	s.expect("Applied", "admin", file, "--execute")
+	s.Must(s.Client.ProduceSync(s.Ctx, &kgo.Record{Topic: "q"}).FirstErr())
+	s.expect("No changes", "admin", file, "--execute")
+	s.heartbeat("q", leaveEpoch)
+	s.Must(s.NewClient(kgo.ShareGroup("q"), kgo.ConsumeTopics("q")).PollFetches(s.Ctx).Err())
+	s.expect("-> latest", "admin", file, "--execute")
+	s.expect("No changes", "admin", file, "--check")
+}
+
+func TestPlanWarnsOfSkippedRecords(t *testing.T) {
+	s := start(t, 1)
+	s.CreateTopic("jobs", nil, []int32{1})
+	s.Must(s.Client.ProduceSync(s.Ctx, &kgo.Record{Topic: "jobs"}).FirstErr())
+	p, err := (&apply.Run{Client: s.Client}).Plan(s.Ctx, s.load("queues: [{name: q, topics: jobs}]"))
+	s.Must(err)
+	if !strings.Contains(fmt.Sprint(p.Warnings), "the queue q skips the existing records of jobs") {
+		t.Errorf("the warnings are %q", p.Warnings)
+	}
 }

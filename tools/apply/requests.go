@@ -20,6 +20,7 @@ import (
 	"github.com/gregorbroker/gregor/tools/admin/user"
 	"github.com/gregorbroker/gregor/tools/apply/plan"
 	"github.com/gregorbroker/gregor/tools/apply/spec"
+	"github.com/gregorbroker/gregor/tools/human"
 	"github.com/gregorbroker/gregor/tools/transfer"
 )
 
@@ -29,6 +30,8 @@ const (
 	// assumedPartitions stands for the cluster's default, which a team may not be allowed to read.
 	assumedPartitions = 50
 )
+
+var offsetResetKey = prop.ShareAutoOffsetReset.Name()
 
 // sender sends the requests of a plan.
 type sender struct {
@@ -159,9 +162,19 @@ func (s *sender) prepareQueues(ctx context.Context) error {
 		}
 		c := creationOf(q)
 		if !q.IsNew { // its workers must not get a dead-letter topic that does not exist yet
-			maps.DeleteFunc(c.Set, func(key, _ string) bool { return key != prop.ShareAutoOffsetReset.Name() })
+			maps.DeleteFunc(c.Set, func(key, _ string) bool { return key != offsetResetKey })
 			c.Remove = nil
 		}
+		if q.FinalReset == "" {
+			s.changeQueue(ctx, q, c)
+			continue
+		}
+		// The existing topics get their offsets first, or a repeated run would deliver their old records.
+		if len(c.Topics) > 0 && s.changeQueue(ctx, q, c) == nil {
+			continue
+		}
+		c.Topics = nil
+		c.Set[offsetResetKey] = share.StartOfNewTopics
 		s.changeQueue(ctx, q, c)
 	}
 	return ctx.Err()
@@ -172,13 +185,45 @@ func (s *sender) startQueues(ctx context.Context) error {
 		c := creationOf(q)
 		c.DryRun = s.validateOnly
 		if len(q.NewTopics) > 0 && !s.validateOnly { // prepareQueues has started the other topics
-			c.Topics = q.NewTopics
-			c.FutureTopics = nil
-			c.From = admin.Position{Earliest: true}
+			s.startNewTopics(ctx, q)
+		} else if out := s.changeQueue(ctx, q, c); out != nil && s.validateOnly && q.From == "" {
+			s.warnOfSkippedRecords(q, out.Started)
 		}
-		s.changeQueue(ctx, q, c)
 	}
 	return ctx.Err()
+}
+
+func (s *sender) startNewTopics(ctx context.Context, q plan.QueueChange) {
+	c := creationOf(q)
+	c.Topics = q.NewTopics
+	c.FutureTopics = nil
+	c.From = admin.Position{Earliest: true}
+	if q.FinalReset != "" {
+		c.Set[offsetResetKey] = share.StartOfNewTopics
+	}
+	out := s.changeQueue(ctx, q, c)
+	if out == nil || q.FinalReset == "" {
+		return
+	}
+	if len(out.Started) == 0 { // brokers set no offsets while workers run
+		s.plan.Warnings = append(s.plan.Warnings, q.At.Sprintf("%s", plan.AwaitsWorkers(q.Name, q.NewTopics)))
+		return
+	}
+	s.changeQueue(ctx, q, &share.Creation{Set: map[string]string{offsetResetKey: q.FinalReset}})
+}
+
+// warnOfSkippedRecords matters if a producer was deployed first, and the brokers have created its topic automatically.
+func (s *sender) warnOfSkippedRecords(q plan.QueueChange, starts []share.Start) {
+	var topics []string
+	for _, start := range starts {
+		if start.Start > 0 && start.Start == start.End {
+			topics = append(topics, start.Topic)
+		}
+	}
+	if len(topics) > 0 {
+		s.plan.Warnings = append(s.plan.Warnings, q.At.Sprintf(`the queue %s skips the existing records of %s: `+
+			`write "from: earliest" to get them`, q.Name, human.Some(slices.Compact(topics))))
+	}
 }
 
 func creationOf(q plan.QueueChange) *share.Creation {
@@ -188,9 +233,14 @@ func creationOf(q plan.QueueChange) *share.Creation {
 	}
 }
 
-func (s *sender) changeQueue(ctx context.Context, q plan.QueueChange, c *share.Creation) {
-	_, err := share.Named(c.Run)(ctx, s.Client, q.Name)
+// changeQueue returns nil after an error.
+func (s *sender) changeQueue(ctx context.Context, q plan.QueueChange, c *share.Creation) *share.Created {
+	out, err := share.Named(c.Run)(ctx, s.Client, q.Name)
 	s.record(q.At, err)
+	if err != nil {
+		return nil
+	}
+	return out
 }
 
 func (s *sender) setQuotas(ctx context.Context) error {

@@ -170,6 +170,12 @@ func (r *reader) readQueues(ctx context.Context, names []string) error {
 		q.HasWorkers = hasWorkers(groups[name])
 		for _, t := range offsets[name].Topics {
 			q.Topics = append(q.Topics, t.Topic)
+			for _, p := range t.Partitions {
+				if p.StartOffset < 0 {
+					q.UnstartedTopics = append(q.UnstartedTopics, t.Topic)
+					break
+				}
+			}
 		}
 		r.state.Queues[name] = q
 	}

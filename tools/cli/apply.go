@@ -168,7 +168,7 @@ func (f *applyFlags) caller() string {
 }
 
 func (f *applyFlags) printPlan(cmd *cobra.Command, p *plan.Plan) error {
-	command.Warn(cmd, slices.Compact(p.Warnings)...)
+	command.Warn(cmd, slices.Compact(slices.Clone(p.Warnings))...)
 	var grown []string
 	for _, t := range p.GrownTopics {
 		grown = append(grown, t.Name)
@@ -208,7 +208,10 @@ func (f *applyFlags) finish(cmd *cobra.Command, r *apply.Run, p *plan.Plan) erro
 		if err := f.cluster.NameCluster(cmd.Context(), cmd, r.Client); err != nil {
 			return f.cluster.Error(err)
 		}
-		if err := r.Execute(cmd.Context(), p); err != nil {
+		printed := len(p.Warnings)
+		err := r.Execute(cmd.Context(), p)
+		command.Warn(cmd, p.Warnings[printed:]...)
+		if err != nil {
 			return err
 		}
 		printNotes(cmd, "Applied "+count+".")

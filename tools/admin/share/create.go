@@ -101,7 +101,7 @@ func (c *Creation) Run(ctx context.Context, cl *kgo.Client, g *Group) (*Created,
 		}
 	}
 	if !c.DryRun {
-		if err := c.store(ctx, g, out, differs, len(present) == 0); err != nil {
+		if err := c.store(ctx, g, out, differs, len(present) == 0 || !StartsAtBeginning(own)); err != nil {
 			return nil, err
 		}
 	}
@@ -118,12 +118,16 @@ func (c *Creation) Run(ctx context.Context, cl *kgo.Client, g *Group) (*Created,
 // With earliest, a worker or a repeated run after an interruption would get all old records.
 const StartPending = "by_duration:PT0S"
 
+// StartOfNewTopics is the share.auto.offset.reset of a queue that skips old records, while it is given new topics.
+// It works like earliest. It also shows a repeated run that the topics without offsets were created with the queue.
+const StartOfNewTopics = "by_duration:P36500D"
+
 var offsetResetKey = prop.ShareAutoOffsetReset.Name()
 
 // store writes the settings and the offsets. Each state between its requests can be completed by a repeated run.
-func (c *Creation) store(ctx context.Context, g *Group, out *Created, differs, isNew bool) error {
+func (c *Creation) store(ctx context.Context, g *Group, out *Created, differs, mayChangeReset bool) error {
 	skipsRecords := len(out.Started) > 0 && !c.From.Earliest
-	isPending := isNew && skipsRecords && StartsAtBeginning(c.Set)
+	isPending := mayChangeReset && skipsRecords && StartsAtBeginning(c.Set)
 	if differs {
 		set := maps.Clone(c.Set)
 		if isPending {
@@ -150,7 +154,7 @@ func (c *Creation) store(ctx context.Context, g *Group, out *Created, differs, i
 
 // StartsAtBeginning reports whether the workers of a queue with these settings get all records of a further topic.
 func StartsAtBeginning(settings map[string]string) bool {
-	return settings[offsetResetKey] == "earliest"
+	return settings[offsetResetKey] == "earliest" || settings[offsetResetKey] == StartOfNewTopics
 }
 
 // LacksOrder reports whether a change sets a key that needs an order, although the resulting settings have none.

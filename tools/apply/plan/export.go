@@ -43,7 +43,8 @@ func exportSettings(own map[string]string) map[string]string {
 	out := maps.Clone(own)
 	maps.DeleteFunc(out, func(key, value string) bool {
 		isQueueDefault := value != "" && value == share.Defaults[key]
-		return isQueueDefault || value == share.StartPending || slices.Contains(temporaryKeys, key)
+		isUnfinished := value == share.StartPending || value == share.StartOfNewTopics
+		return isQueueDefault || isUnfinished || slices.Contains(temporaryKeys, key)
 	})
 	return out
 }

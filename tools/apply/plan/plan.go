@@ -51,6 +51,8 @@ type Queue struct {
 	Topics []string
 	transfer.Settings
 	HasWorkers bool
+	// UnstartedTopics are those of Topics with a partition that no worker has fetched from yet.
+	UnstartedTopics []string
 }
 
 // User is an existing user.
@@ -191,10 +193,13 @@ type Edit struct {
 // QueueChange is a queue that differs.
 type QueueChange struct {
 	Edit
-	// ExistingTopics and NewTopics are those that the queue must begin to read. The plan creates the new ones.
+	// ExistingTopics and NewTopics are those that the queue must begin to read.
+	// The plan creates the new ones, unless an earlier run has done so.
 	ExistingTopics, NewTopics []string
 	From                      string // for ExistingTopics: earliest, latest or ""
 	IsNew                     bool   // the queue reads no topic yet
+	// FinalReset replaces share.StartOfNewTopics when NewTopics have offsets. It is "" if the queue does not need that.
+	FinalReset string
 }
 
 // Password sets all credentials of a user.

@@ -1,12 +1,14 @@
 package plan
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/tools/admin/share"
 	"github.com/gregorbroker/gregor/tools/apply/spec"
+	"github.com/gregorbroker/gregor/tools/human"
 )
 
 var offsetResetKey = prop.ShareAutoOffsetReset.Name()
@@ -29,9 +31,17 @@ func (p *planner) planQueue(q spec.Queue, isDeclared map[string]bool) {
 	if mayBeInterrupted {
 		change.From = "earliest"
 	}
+	isUnfinished := present.Own[offsetResetKey] == share.StartOfNewTopics
+	var awaited []string // an earlier run has left these topics to the workers
 	for _, topic := range q.Topics {
 		_, exists := p.state.Topics[topic]
+		isStarted := slices.Contains(present.Topics, topic) && !slices.Contains(present.UnstartedTopics, topic)
 		switch {
+		case isUnfinished && exists && !isStarted && present.HasWorkers:
+			awaited = append(awaited, topic)
+			continue
+		case isUnfinished && exists && !isStarted:
+			change.NewTopics = append(change.NewTopics, topic)
 		case slices.Contains(present.Topics, topic):
 			continue
 		case !exists && !isDeclared[topic]:
@@ -51,8 +61,17 @@ func (p *planner) planQueue(q spec.Queue, isDeclared map[string]bool) {
 		p.warn(q.At.Sprintf(`the queue %s gets the existing records, because it already has %s=earliest: `+
 			`"from: latest" skips them`, q.Name, offsetResetKey))
 	}
+	wanted := p.withQueueDefaults(q, change, present.Own)
+	if len(awaited) > 0 {
+		wanted[offsetResetKey] = share.StartOfNewTopics
+		p.warn(q.At.Sprintf("%s", AwaitsWorkers(q.Name, awaited)))
+	}
+	reset := cmp.Or(wanted[offsetResetKey], present.Own[offsetResetKey], share.Defaults[offsetResetKey])
+	if len(change.NewTopics) > 0 && (isUnfinished || q.From == "latest" || reset != "earliest") {
+		change.FinalReset = reset
+	}
 	r := resource{kind: queueKind, name: q.Name, at: q.At, present: present.Settings, isNew: change.IsNew}
-	change.Edit = p.planSettings(r, p.withQueueDefaults(q, change, present.Own))
+	change.Edit = p.planSettings(r, wanted)
 	result := map[string]string{}
 	maps.Copy(result, present.Own)
 	maps.Copy(result, change.Set)
@@ -69,18 +88,17 @@ func (p *planner) planQueue(q spec.Queue, isDeclared map[string]bool) {
 	}
 }
 
+// AwaitsWorkers returns the warning for a queue that keeps share.StartOfNewTopics after a run.
+func AwaitsWorkers(queue string, topics []string) string {
+	return "the queue " + queue + " starts all further topics at their beginning, until its workers have fetched " +
+		human.Some(topics) + ": apply the file again after that"
+}
+
 // checkWorkers rejects a topic that the running workers would start elsewhere than declared.
 // Brokers set start offsets only for a group without members.
 func (p *planner) checkWorkers(q spec.Queue, change QueueChange, settings map[string]string) {
 	startsAtBeginning := share.StartsAtBeginning(settings) || change.IsNew && settings[offsetResetKey] == ""
-	var topics []string
-	if !startsAtBeginning || change.From != "earliest" {
-		topics = change.ExistingTopics
-	}
-	if !startsAtBeginning {
-		topics = slices.Concat(topics, change.NewTopics)
-	}
-	if len(topics) > 0 {
+	if topics := change.ExistingTopics; len(topics) > 0 && (!startsAtBeginning || change.From != "earliest") {
 		p.problems.Add(q.At.Of("topics"), "the queue %s has running workers, which could not start %s as declared: "+
 			`stop them, or write "from: earliest" and set "%s: earliest"`, q.Name, topics[0], offsetResetKey)
 	}
@@ -91,7 +109,7 @@ func (p *planner) checkWorkers(q spec.Queue, change QueueChange, settings map[st
 func (p *planner) withQueueDefaults(q spec.Queue, change QueueChange, own map[string]string) map[string]string {
 	wanted := map[string]string{}
 	needsReset := !change.IsNew && len(change.NewTopics) > 0 && own[offsetResetKey] == ""
-	if needsReset || own[offsetResetKey] == share.StartPending {
+	if needsReset || own[offsetResetKey] == share.StartPending || own[offsetResetKey] == share.StartOfNewTopics {
 		wanted[offsetResetKey] = share.Defaults[offsetResetKey]
 	}
 	for key, value := range share.Defaults {
