@@ -255,6 +255,17 @@ func TestQueueWithWorkersGetsAnotherTopic(t *testing.T) {
 	if after := s.export(); after != before {
 		t.Fatalf("the cluster has changed:\n%s", after)
 	}
+	const withOtherTeams = `topics: [{name: b}, {name: other}]
+queues:
+- {name: q, topics: [a, b, old], from: latest}
+- {name: audit, topics: b}
+- {name: other, topics: other}`
+	s.expect("the plan omits queue q, topic b, queue audit", "admin", withOtherTeams, "--execute")
+	s.expect("No changes", "admin", "topics: [{name: other}]\nqueues: [{name: other, topics: other}]", "--check")
+	_, err := s.apply("admin", withOtherTeams, "--check")
+	if drift, _ := errors.AsType[child.StatusError](err); drift.Status != 3 {
+		t.Errorf("--check returns %v", err)
+	}
 	const file = "topics: [{name: a}, {name: b}]\nqueues: [{name: q, topics: [a, b]}]"
 	s.expect("Applied 2 changes", "admin", file, "--execute")
 	s.expect("No changes", "admin", file, "--check")

@@ -192,6 +192,9 @@ func (f *applyFlags) finish(cmd *cobra.Command, r *apply.Run, p *plan.Plan) erro
 	isConfirmed := func(name string) bool { return slices.Contains(f.confirmed, name) }
 	unconfirmed := slices.DeleteFunc(p.DeletingNames(), isConfirmed)
 	switch {
+	case f.check && p.Postponed != nil:
+		return child.StatusError{Status: driftStatus, Err: p.Postponed}
+	case len(p.Changes) == 0 && p.Postponed != nil: // "No changes" would be wrong
 	case f.check && len(p.UnevenTopics) > 0:
 		err := fmt.Errorf("the cluster differs by %s, and in the replicas of %s", count, human.Some(p.UnevenTopics))
 		return child.StatusError{Status: driftStatus, Err: err}
@@ -216,7 +219,7 @@ func (f *applyFlags) finish(cmd *cobra.Command, r *apply.Run, p *plan.Plan) erro
 		}
 		printNotes(cmd, "Applied "+count+".")
 	}
-	return nil
+	return p.Postponed
 }
 
 // ExportCommand returns gregor export.

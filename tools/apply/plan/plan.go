@@ -162,6 +162,8 @@ type Plan struct {
 	UnevenTopics []string
 	// NegotiableTopics are the new dead-letter topics that can get other settings if the topic rules reject these.
 	NegotiableTopics []string
+	// Postponed names the queues that cannot follow the file while their workers run. The plan omits them.
+	Postponed error
 
 	NewTopics, GrownTopics []spec.Topic
 	TopicEdits             []Edit
@@ -232,6 +234,9 @@ type planner struct {
 	protected map[string]bool
 	vital     map[string]bool // the principals with CLUSTER_ACTION
 	hasACL    map[string]bool // the principals that an ACL names
+
+	blockedQueues []string      // their workers prevent a change
+	postponed     spec.Problems // the reasons for blockedQueues
 }
 
 // Make returns the plan, or an error with one line for each entry that the cluster cannot follow.
@@ -260,7 +265,21 @@ func Make(f *spec.File, s *State, o Options) (*Plan, error) {
 	if err := p.problems.Err(); err != nil {
 		return nil, err
 	}
+	if len(p.blockedQueues) > 0 {
+		return p.planRest(f)
+	}
 	return &p.Plan, nil
+}
+
+// planRest plans without the blocked queues, so that the workers of one team do not stop the changes of the others.
+func (p *planner) planRest(f *spec.File) (*Plan, error) {
+	file, omitted := withoutQueues(f, p.state, p.blockedQueues)
+	rest, err := Make(file, p.state, p.Options)
+	if err != nil {
+		return nil, err
+	}
+	rest.Postponed = fmt.Errorf("%w\nthe plan omits %s", p.postponed.Err(), human.Text(strings.Join(omitted, ", ")))
+	return rest, nil
 }
 
 // checkPruning rejects what a failed template or a truncated file would produce.

@@ -25,6 +25,10 @@ func outcome(f *spec.File, s *State, o Options) string {
 	if err != nil {
 		return err.Error()
 	}
+	if p.Postponed != nil {
+		reason, _, _ := strings.Cut(p.Postponed.Error(), "\n")
+		return reason
+	}
 	return human.Join(p.Changes, "\n")
 }
 

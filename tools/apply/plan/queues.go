@@ -94,14 +94,39 @@ func AwaitsWorkers(queue string, topics []string) string {
 		human.Some(topics) + ": apply the file again after that"
 }
 
-// checkWorkers rejects a topic that the running workers would start elsewhere than declared.
+// checkWorkers postpones a queue with a topic that the running workers would start elsewhere than declared.
 // Brokers set start offsets only for a group without members.
 func (p *planner) checkWorkers(q spec.Queue, change QueueChange, settings map[string]string) {
 	startsAtBeginning := share.StartsAtBeginning(settings) || change.IsNew && settings[offsetResetKey] == ""
 	if topics := change.ExistingTopics; len(topics) > 0 && (!startsAtBeginning || change.From != "earliest") {
-		p.problems.Add(q.At.Of("topics"), "the queue %s has running workers, which could not start %s as declared: "+
+		p.blockedQueues = append(p.blockedQueues, q.Name)
+		p.postponed.Add(q.At.Of("topics"), "the queue %s has running workers, which could not start %s as declared: "+
 			`stop them, or write "from: earliest" and set "%s: earliest"`, q.Name, topics[0], offsetResetKey)
 	}
+}
+
+// withoutQueues returns a file without these queues and their missing topics, whose first jobs they would skip.
+// It also omits the other queues that need such a topic. The second result names all that is omitted.
+func withoutQueues(f *spec.File, s *State, names []string) (rest *spec.File, omitted []string) {
+	rest = new(*f)
+	rest.Queues = slices.Clone(f.Queues)
+	isHeld := map[string]bool{}
+	held := func(topic string) bool { return isHeld[topic] }
+	mustWait := func(q spec.Queue) bool {
+		return slices.Contains(names, q.Name) || slices.ContainsFunc(q.Topics, held) || held(q.Config[letterTopicKey])
+	}
+	for i := slices.IndexFunc(rest.Queues, mustWait); i >= 0; i = slices.IndexFunc(rest.Queues, mustWait) {
+		omitted = append(omitted, "queue "+rest.Queues[i].Name)
+		for _, topic := range rest.Queues[i].Topics {
+			if _, exists := s.Topics[topic]; !exists && !isHeld[topic] {
+				isHeld[topic] = true
+				omitted = append(omitted, "topic "+topic)
+			}
+		}
+		rest.Queues = slices.Delete(rest.Queues, i, i+1)
+	}
+	rest.Topics = slices.DeleteFunc(slices.Clone(f.Topics), func(t spec.Topic) bool { return held(t.Name) })
+	return rest, omitted
 }
 
 // withQueueDefaults makes pruning return to the defaults of a queue. Kafka's defaults would deliver aborted records.
