@@ -66,7 +66,9 @@ func (r *reader) readUsers(ctx context.Context, declared []spec.User) error {
 }
 
 // compare reports whether a password authenticates with one mechanism. A valid second password counts, as in a login.
-func (r *reader) compare(ctx context.Context, c user.StoredCredential, second []user.StoredCredential, password string) (_ plan.Comparison, salt []byte, _ error) {
+func (r *reader) compare(
+	ctx context.Context, c user.StoredCredential, second []user.StoredCredential, password string,
+) (_ plan.Comparison, salt []byte, _ error) {
 	if password == "" {
 		return plan.Unknown, nil, nil
 	}
@@ -85,7 +87,9 @@ func (r *reader) compare(ctx context.Context, c user.StoredCredential, second []
 }
 
 // tryLogin authenticates as the user, on the caller's listener. SCRAM does not send the password.
-func (r *reader) tryLogin(ctx context.Context, c user.StoredCredential, password string) (_ plan.Comparison, salt []byte, _ error) {
+func (r *reader) tryLogin(
+	ctx context.Context, c user.StoredCredential, password string,
+) (_ plan.Comparison, salt []byte, _ error) {
 	dialer := *r.Dialer
 	if dialer.Security == nil || dialer.Security.Login == nil {
 		return plan.Unknown, nil, nil

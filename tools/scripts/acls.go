@@ -298,7 +298,8 @@ func removeACLs(ctx context.Context, c *call, cl kmsg.Requestor, resources []acl
 				e, f := &entries[i], r.filter()
 				f.Principal, f.Host, f.Operation, f.PermissionType = &e.Principal, &e.Host, e.Operation, e.PermissionType
 				filters = append(filters, f)
-				lines = append(lines, "\t"+entryText(e.Principal, e.Host, acl.OperationName(e.Operation), e.PermissionType.String()))
+				text := entryText(e.Principal, e.Host, acl.OperationName(e.Operation), e.PermissionType.String())
+				lines = append(lines, "\t"+text)
 			}
 			question = fmt.Sprintf("Are you sure you want to remove ACLs: \n %s\n from resource filter `%s`? (y/n)", strings.Join(lines, "\n"), r.text("ResourcePattern"))
 		}

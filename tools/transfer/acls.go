@@ -82,7 +82,9 @@ func (c *accessCopy) copyACLs(ctx context.Context) error {
 	if c.Remove {
 		return c.removeACLs(ctx, extra)
 	}
-	extra = slices.DeleteFunc(extra, func(a acl.Binding) bool { return a.Permission == deny || c.vital[a.Principal] || c.belongsToMoved(a) })
+	extra = slices.DeleteFunc(extra, func(a acl.Binding) bool {
+		return a.Permission == deny || c.vital[a.Principal] || c.belongsToMoved(a)
+	})
 	if len(extra) > 0 {
 		c.leave("The destination keeps %s that the source lacks, such as %s. If you have revoked rights, revoke them there too.",
 			human.Count(len(extra), "ACL", "ACLs"), extra[0].String())
@@ -94,7 +96,10 @@ func hasOnly(names []string, isChosen func(string) bool) bool {
 	return len(names) > 0 && !slices.ContainsFunc(names, func(name string) bool { return !isChosen(name) })
 }
 
-func (c *accessCopy) applyACLs(ctx context.Context, verb string, list []acl.Binding, send func(context.Context, kmsg.Requestor, []acl.Binding) error) error {
+func (c *accessCopy) applyACLs(
+	ctx context.Context, verb string, list []acl.Binding,
+	send func(context.Context, kmsg.Requestor, []acl.Binding) error,
+) error {
 	if c.Execute {
 		if err := send(ctx, c.destination, list); err != nil {
 			return fmt.Errorf("%s ACLs: %w", verb, err)
@@ -107,7 +112,9 @@ func (c *accessCopy) applyACLs(ctx context.Context, verb string, list []acl.Bind
 }
 
 // ofChosenTopics drops the entries of other topics. For a prefix or the wildcard, `decide` gets the cluster's topics that match.
-func (c *accessCopy) ofChosenTopics(ctx context.Context, cl *kgo.Client, list []acl.Binding, decide func([]string, func(string) bool) bool) ([]acl.Binding, error) {
+func (c *accessCopy) ofChosenTopics(
+	ctx context.Context, cl *kgo.Client, list []acl.Binding, decide func([]string, func(string) bool) bool,
+) ([]acl.Binding, error) {
 	if c.HasTopic == nil {
 		return list, nil
 	}
@@ -152,7 +159,8 @@ func (c *accessCopy) copiable(ctx context.Context, list []acl.Binding) []acl.Bin
 // whyNotCopied returns "" for an entry that can be copied.
 func (c *accessCopy) whyNotCopied(a acl.Binding, hasGroups bool) string {
 	isKnown := a.Resource > int8(kmsg.ACLResourceTypeAny) && a.Resource <= int8(kmsg.ACLResourceTypeUser) &&
-		a.Operation > int8(kmsg.ACLOperationAny) && a.Operation <= int8(acl.TwoPhaseCommit) && (a.Pattern == literal || a.Pattern == prefixed)
+		a.Operation > int8(kmsg.ACLOperationAny) && a.Operation <= int8(acl.TwoPhaseCommit) &&
+		(a.Pattern == literal || a.Pattern == prefixed)
 	deniesAll := a.Permission == deny && a.Principal == everybody
 	isBroad := a.Resource == onCluster || a.Pattern == literal && a.Name == "*"
 	hitsVital := a.Permission == deny && c.vital[a.Principal] || deniesAll && isBroad

@@ -149,7 +149,8 @@ func (c *Creation) store(ctx context.Context, g *Group, out *Created, differs, m
 	if err != nil || !isPending {
 		return err
 	}
-	return config.Change(ctx, g.coordinator, g.resource(), map[string]string{offsetResetKey: c.Set[offsetResetKey]}, nil)
+	reset := map[string]string{offsetResetKey: c.Set[offsetResetKey]}
+	return config.Change(ctx, g.coordinator, g.resource(), reset, nil)
 }
 
 // StartsAtBeginning reports whether the workers of a queue with these settings get all records of a further topic.

@@ -28,7 +28,8 @@ var ErrNoKeys = errors.New("the brokers run Apache Kafka or an earlier gregor, w
 // ReadStored returns the credentials of all users. Their keys need ALTER and CLUSTER_ACTION on the cluster.
 func ReadStored(ctx context.Context, to kmsg.Requestor, withKeys bool) (out []StoredCredential, _ error) {
 	req := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest()
-	req.Users = []kmsg.DescribeUserSCRAMCredentialsRequestUser{} // means all, like null, for which Apache Kafka sends no refusal
+	// An empty list means all users, like null, for which Apache Kafka sends no refusal.
+	req.Users = []kmsg.DescribeUserSCRAMCredentialsRequestUser{}
 	if withKeys {
 		extensions.CredentialTag.Ask(&req.UnknownTags)
 	}
@@ -43,7 +44,9 @@ func ReadStored(ctx context.Context, to kmsg.Requestor, withKeys bool) (out []St
 			if withKeys && !ok {
 				return nil, logread.Permanent(ErrNoKeys)
 			}
-			out = append(out, StoredCredential{User: r.User, Mechanism: c.Mechanism, Iterations: c.Iterations, Keys: keys})
+			out = append(out, StoredCredential{
+				User: r.User, Mechanism: c.Mechanism, Iterations: c.Iterations, Keys: keys,
+			})
 		}
 	}
 	return out, cmp.Or(admin.NewError(resp.ErrorCode, resp.ErrorMessage), err)
@@ -54,9 +57,13 @@ func ReadStored(ctx context.Context, to kmsg.Requestor, withKeys bool) (out []St
 func AlterStored(ctx context.Context, cl *kgo.Client, set, remove []StoredCredential) error {
 	var requests []*kmsg.AlterUserSCRAMCredentialsRequest
 	for _, c := range set {
-		up := kmsg.AlterUserSCRAMCredentialsRequestUpsertion{Name: c.User, Mechanism: c.Mechanism, Iterations: -c.Iterations}
+		up := kmsg.AlterUserSCRAMCredentialsRequestUpsertion{
+			Name: c.User, Mechanism: c.Mechanism, Iterations: -c.Iterations,
+		}
 		extensions.CredentialTag.Set(&up.UnknownTags, c.Keys)
-		requests = append(requests, &kmsg.AlterUserSCRAMCredentialsRequest{Upsertions: []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{up}})
+		requests = append(requests, &kmsg.AlterUserSCRAMCredentialsRequest{
+			Upsertions: []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{up},
+		})
 	}
 	for _, c := range remove {
 		deletions := []kmsg.AlterUserSCRAMCredentialsRequestDeletion{{Name: c.User, Mechanism: c.Mechanism}}

@@ -28,7 +28,9 @@ func (r right) decide(rules *authz.Rules) (allowed bool, by *authz.Entry) {
 
 // preventLockout asks the authorizer whether the new and the pruned ACLs take away a needed right.
 // It reports each DENY that does so at its position, and returns the pruned ACLs that must be kept.
-func (p *planner) preventLockout(pruned []acl.Binding, positions map[acl.Binding]spec.Position) (kept map[acl.Binding]bool) {
+func (p *planner) preventLockout(
+	pruned []acl.Binding, positions map[acl.Binding]spec.Position,
+) (kept map[acl.Binding]bool) {
 	before := rulesOf(p.state.ACLs)
 	after := rulesOf(slices.Concat(acl.Without(p.state.ACLs, pruned), p.NewACLs))
 	kept = map[acl.Binding]bool{}

@@ -67,7 +67,8 @@ func TestTopicsAndQueues(t *testing.T) {
 		{"topics: [{name: vendor, config: {vendor.type: x}}]", ""},
 		{"topics: [{name: t, config: {min.insync.replicas: ' 2'}}]", "+ topic t: min.insync.replicas 2"},
 		{"topics: [{name: t, config: {retention.ms: 8d}}]", "+ topic t: retention.ms 691200000 (8d)"},
-		{"topics: [{name: t, config: {retention.ms: 1d}}]", "+ topic t: retention.ms 86400000 (1d)  (CAN DELETE RECORDS)"},
+		{"topics: [{name: t, config: {retention.ms: 1d}}]",
+			"+ topic t: retention.ms 86400000 (1d)  (CAN DELETE RECORDS)"},
 		{"topics: [{name: lag, config: {min.compaction.lag.ms: 0}}]", "~ topic lag: min.compaction.lag.ms 9 -> 0  (CAN DELETE RECORDS)"},
 		{"topics: [{name: kept}]", "- topic kept: retention.ms -1  (CAN DELETE RECORDS)"},
 		{"topics: [{name: new, config: {retention.ms: 1}}]", "+ topic new\n+ topic new: retention.ms 1"},
@@ -88,12 +89,15 @@ func TestTopicsAndQueues(t *testing.T) {
 		{"queues: [{name: busy, topics: [t, lag]}]", "f:1: the queue busy has running workers…"},
 		{"queues: [{name: q, topics: none}]", "f:1: there is no topic none…"},
 		{"queues: [{name: busy, topics: t, config: {errors.deadletterqueue.topic.name: kept}}]", // its retention stays
-			"+ topic kept: errors.deadletterqueue.group.enable true\n+ queue busy: errors.deadletterqueue.topic.name kept"},
-		{"queues: [{name: q, topics: t, config: {errors.deadletterqueue.topic.name: t}}]", "f:1: the queue reads its…"},
+			"+ topic kept: errors.deadletterqueue.group.enable true\n" +
+				"+ queue busy: errors.deadletterqueue.topic.name kept"},
+		{"queues: [{name: q, topics: t, config: {errors.deadletterqueue.topic.name: t}}]",
+			"f:1: the queue reads its…"},
 		{`{topics: [{name: t, config: {max.message.bytes: 3000000}}],
 		  queues: [{name: orphan, topics: t, config: {errors.deadletterqueue.topic.name: dlq.gone}}]}`,
 			"+ topic t: max.message.bytes 3000000\n+ topic dlq.gone\n+ topic dlq.gone: cleanup.policy delete\n" +
-				"+ topic dlq.gone: errors.deadletterqueue.group.enable true\n+ topic dlq.gone: max.message.bytes 3004096"},
+				"+ topic dlq.gone: errors.deadletterqueue.group.enable true\n" +
+				"+ topic dlq.gone: max.message.bytes 3004096"},
 	} {
 		expect(t, c[0], outcome(parse(t, c[0]), s, Options{Prune: []string{Settings}, Scope: []string{Everything}}), c[1])
 	}

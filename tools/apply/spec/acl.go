@@ -72,7 +72,8 @@ func ACLsOf(bindings []acl.Binding) ([]ACL, error) {
 	for _, b := range acl.Without(bindings, nil) {
 		a := aclOf(b)
 		if !slices.Contains(a.Bindings(), b) {
-			return nil, fmt.Errorf("a file cannot describe the ACL %s, because Apache Kafka has no such kind", human.Text(b.String()))
+			return nil, fmt.Errorf("a file cannot describe the ACL %s, because Apache Kafka has no such kind",
+				human.Text(b.String()))
 		}
 		b.Operation = 0
 		if i, has := indexOf[b]; has {
