@@ -60,6 +60,8 @@ func TestRuleFiles(t *testing.T) {
 	for _, c := range []struct{ jar, text, want string }{
 		{"", "", `kafka_log_Log_Value{name="Size",topic="t"} 5`},
 		{"", "\ufeffrules:\r\n- pattern: name=(\\w+)\r\n  name: a\r\n  name: b_$1\r\n", "b_Size 5"},
+		{"", "# caf\xe9\nrules: [{pattern: Size, name: a}]", "a 5"},
+		{"", "\xff\xfe" + strings.Join(strings.Split("rules: [{pattern: Size, name: a}]", ""), "\x00") + "\x00", "a 5"},
 		{"", "blacklistObjectNames: ['kafka.*:topic=?,*']", ""},
 		{"", "includeObjectNames: ['kafka.log:type=Log']\nwhitelistObjectNames: ['*:*']", ""},
 		{"", "excludeObjectNameAttributes: {'kafka.log:*': [Value]}", ""},

@@ -1,6 +1,7 @@
 package jmx
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"slices"
@@ -50,6 +51,9 @@ func parseRuleFile(content []byte) (*ruleFile, error) {
 	var root yaml.Node
 	f := &ruleFile{}
 	// The library itself reads byte order marks, UTF-16 and CRLF.
+	if !textfile.IsUTF16(content) {
+		content = bytes.ToValidUTF8(content, []byte("\ufffd")) // as Java does, so a comment may be in Latin-1
+	}
 	err := yaml.Unmarshal(content, &root)
 	if err == nil && root.Kind != 0 {
 		keepLastKeys(&root)
@@ -89,5 +93,5 @@ func withoutText(err error) error {
 	if _, isType := errors.AsType[*yaml.TypeError](err); isType {
 		return fmt.Errorf("%s has the wrong kind of value: compare it with the JMX exporter's documentation", place)
 	}
-	return fmt.Errorf("%s is not valid YAML: check the indentation and the quotes", place)
+	return fmt.Errorf("%s is not valid YAML: replace tabs, and check the indentation and the quotes", place)
 }
