@@ -4,7 +4,9 @@ import (
 	"bufio"
 	"cmp"
 	"crypto/tls"
+	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"time"
 
@@ -21,6 +23,8 @@ type Exporter struct {
 	TLS      *tls.Config // nil without TLS
 	Password *Password   // nil without authentication
 
+	env                    configs.Environment
+	httpServer             section // of the first reading
 	naming                 naming
 	matcher                *matcher
 	modified               time.Time // of the file when it was last read
@@ -29,10 +33,13 @@ type Exporter struct {
 
 // Load reads the rule file of an agent. It fails if the file asks for a protection that it cannot give.
 func Load(a Agent, env configs.Environment) (*Exporter, error) {
-	e := &Exporter{Agent: a, naming: a.naming(), modified: modificationTime(a.File)}
+	e := &Exporter{Agent: a, env: env, naming: a.naming(), modified: modificationTime(a.File)}
 	f, err := e.readRules()
 	if err == nil {
-		e.TLS, e.Password, err = readProtection(&f.HTTPServer, env)
+		e.httpServer, err = readSection(&f.HTTPServer, env)
+	}
+	if err == nil {
+		e.TLS, e.Password, err = e.httpServer.loadProtection(env)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", a.File, err)
@@ -66,11 +73,15 @@ func (e *Exporter) reload() error {
 		return nil
 	}
 	e.modified = modified
-	if _, err := e.readRules(); err != nil {
+	f, err := e.readRules()
+	if err != nil {
 		e.failedReloads++
 		return fmt.Errorf("the earlier rules remain: %w", err)
 	}
 	e.reloads++
+	if s, err := readSection(&f.HTTPServer, e.env); err != nil || !maps.Equal(s, e.httpServer) {
+		return errors.New("httpServer has changed, but the port keeps its TLS and password settings: restart the node")
+	}
 	return nil
 }
 

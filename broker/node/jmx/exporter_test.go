@@ -106,6 +106,31 @@ func TestChangedFileIsReadAgain(t *testing.T) {
 	}
 }
 
+func TestChangedProtectionIsReported(t *testing.T) {
+	const basic = "httpServer: {authentication: {basic: {username: u, password: hunter2}}}"
+	for _, c := range []struct {
+		before, after string
+		isReported    bool
+	}{
+		{"", basic, true},
+		{basic, "", true},
+		{basic, strings.Replace(basic, "hunter2", "hunter22", 1), true},
+		{"", "httpServer: {hunter2: }", true},
+		{basic, "# a comment\n" + basic, false},
+		{"", "httpServer: {threads: {maximum: 2}}", false},
+	} {
+		e := mustLoad(t, "", c.before)
+		text, modified := []byte(c.after+"\nrules: [{pattern: Size, name: a}]"), time.Unix(1, 0)
+		if os.WriteFile(e.File, text, 0o600) != nil || os.Chtimes(e.File, modified, modified) != nil {
+			t.Fatal("cannot change the file")
+		}
+		got, err := scrape(e, 5)
+		if got != "a 5" || (err != nil) != c.isReported || strings.Contains(fmt.Sprint(err), "hunter2") {
+			t.Errorf("from %q to %q: %q, %v", c.before, c.after, got, err)
+		}
+	}
+}
+
 func TestCostlyPatternIsNotRepeated(t *testing.T) {
 	e := mustLoad(t, "", `rules: [{pattern: '(.*)*(.*)*(.*)*\1\2\d{9}', name: a}]`)
 	var failedAt []time.Time

@@ -27,14 +27,15 @@ var knownKeys = strings.Fields(`authentication authentication.basic authenticati
 	ssl.keyStore ssl.keyStore.filename ssl.keyStore.password ssl.keyStore.type
 	ssl.trustStore ssl.trustStore.filename ssl.trustStore.password ssl.trustStore.type`)
 
-func readProtection(httpServer *yaml.Node, env configs.Environment) (t *tls.Config, p *Password, err error) {
-	if httpServer.Kind == 0 {
-		return nil, nil, nil
-	}
+func readSection(httpServer *yaml.Node, env configs.Environment) (section, error) {
 	s := section{}
-	if err := s.add("", httpServer, env); err != nil {
-		return nil, nil, err
+	if httpServer.Kind == 0 {
+		return s, nil
 	}
+	return s, s.add("", httpServer, env)
+}
+
+func (s section) loadProtection(env configs.Environment) (t *tls.Config, p *Password, err error) {
 	if _, ok := s["ssl"]; ok {
 		if t, err = s.loadTLS(env); err != nil {
 			return nil, nil, fmt.Errorf("httpServer.ssl: %w", err)
