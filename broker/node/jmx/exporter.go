@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/gregorbroker/gregor/protocol/configs"
@@ -88,9 +90,29 @@ func (e *Exporter) reload() error {
 // Sink takes one attribute. It does not keep the bean's keys.
 type Sink func(b Bean, attribute string, v Value)
 
+// Selection says which metrics a scrape writes.
+type Selection struct {
+	Wanted []string // the values of the parameter name[]; without any, all metrics are wanted
+	Taken  []string // the names of the metrics that the caller writes on the same page
+}
+
+// Wants reports whether the client has asked for a metric. It may leave out the ending of a counter.
+func (s Selection) Wants(name string) bool {
+	return len(s.Wanted) == 0 || slices.Contains(s.Wanted, name) ||
+		slices.Contains(s.Wanted, strings.TrimSuffix(name, "_total"))
+}
+
+// The metrics about the exporter itself.
+const (
+	failedReloadsName = "jmx_config_reload_failure_total"
+	reloadsName       = "jmx_config_reload_success_total"
+	durationName      = "jmx_scrape_duration_seconds"
+	incompleteName    = "jmx_scrape_error"
+)
+
 // Scrape writes the series for the attributes that collect passes to its argument. It returns the first problem with
 // the rules; the page is valid nevertheless. Only one goroutine may call it at a time.
-func (e *Exporter) Scrape(out *bufio.Writer, collect func(Sink)) error {
+func (e *Exporter) Scrape(out *bufio.Writer, s Selection, collect func(Sink)) error {
 	start, reloadErr := time.Now(), e.reload()
 	var input []byte
 	var ruleErr error
@@ -104,17 +126,20 @@ func (e *Exporter) Scrape(out *bufio.Writer, collect func(Sink)) error {
 		}
 	})
 	e.matcher.endScrape(time.Now())
-	p.write(out, e.naming)
+	s.Taken = append([]string{failedReloadsName, reloadsName, durationName, incompleteName}, s.Taken...)
+	ruleErr = cmp.Or(ruleErr, p.write(out, e.naming, s))
 	own := func(name, kind, help string, value any) {
-		fmt.Fprintf(out, "# HELP %[1]s %[3]s\n# TYPE %[1]s %[2]s\n%[1]s %[4]v\n", name, kind, help, value)
+		if s.Wants(name) {
+			fmt.Fprintf(out, "# HELP %[1]s %[3]s\n# TYPE %[1]s %[2]s\n%[1]s %[4]v\n", name, kind, help, value)
+		}
 	}
 	incomplete := 0
 	if ruleErr != nil {
 		incomplete = 1
 	}
-	own("jmx_config_reload_failure_total", "counter", "Changes of the rule file that were refused.", e.failedReloads)
-	own("jmx_config_reload_success_total", "counter", "Changes of the rule file that were applied.", e.reloads)
-	own("jmx_scrape_duration_seconds", "gauge", "Duration of this scrape.", time.Since(start).Seconds())
-	own("jmx_scrape_error", "gauge", "1 if series are missing because a rule has failed. The log says why.", incomplete)
+	own(failedReloadsName, "counter", "Changes of the rule file that were refused.", e.failedReloads)
+	own(reloadsName, "counter", "Changes of the rule file that were applied.", e.reloads)
+	own(durationName, "gauge", "Duration of this scrape.", time.Since(start).Seconds())
+	own(incompleteName, "gauge", "1 if series are missing because a rule has failed. The log says why.", incomplete)
 	return cmp.Or(reloadErr, ruleErr)
 }

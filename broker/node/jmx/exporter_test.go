@@ -46,7 +46,7 @@ var sizeBean = Bean{"kafka.log", []Key{{"type", "Log"}, {"name", "Size"}, {"topi
 func scrape(e *Exporter, value float64) (string, error) {
 	var text strings.Builder
 	out := bufio.NewWriter(&text)
-	err := e.Scrape(out, func(sink Sink) { sink(sizeBean, "Value", Value{Number: value}) })
+	err := e.Scrape(out, Selection{}, func(sink Sink) { sink(sizeBean, "Value", Value{Number: value}) })
 	out.Flush()
 	lines := slices.DeleteFunc(strings.Split(text.String(), "\n"), func(l string) bool {
 		return strings.HasPrefix(l, "#") || strings.HasPrefix(l, "jmx_")

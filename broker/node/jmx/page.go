@@ -2,6 +2,7 @@ package jmx
 
 import (
 	"bufio"
+	"fmt"
 	"maps"
 	"slices"
 	"strconv"
@@ -41,8 +42,9 @@ func (p page) add(found *match, v Value) {
 	f.samples = append(f.samples, sample{found, v.Number * s.factor})
 }
 
-// write writes the text format of Prometheus. The writer keeps the first error.
-func (p page) write(out *bufio.Writer, n naming) {
+// write writes the text format of Prometheus. It leaves out a metric whose name is taken, because a page with a
+// repeated metric is invalid, and returns an error for it. The writer keeps its own first error.
+func (p page) write(out *bufio.Writer, n naming, s Selection) (err error) {
 	for _, name := range slices.Sorted(maps.Keys(p)) {
 		f := p[name]
 		if n == reservedEndings && f.hasSeveralKinds {
@@ -51,8 +53,13 @@ func (p page) write(out *bufio.Writer, n naming) {
 		if n == reservedEndings && f.kind == "counter" {
 			f.name += "_total"
 		}
-		f.write(out, n)
+		if slices.Contains(s.Taken, f.name) {
+			err = fmt.Errorf("a rule gives the name %s, which the exporter itself uses: choose another name", f.name)
+		} else if s.Wants(f.name) {
+			f.write(out, n)
+		}
 	}
+	return err
 }
 
 func (f *family) write(out *bufio.Writer, n naming) {

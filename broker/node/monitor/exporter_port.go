@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus/collectors"
 	"go.uber.org/zap"
 
 	"github.com/gregorbroker/gregor/broker/node/jmx"
@@ -17,16 +16,18 @@ import (
 type exporterPage struct {
 	exporter *jmx.Exporter
 	sources  []Source
+	process  processMetrics
 	rates    *rates
 	log      *zap.Logger
-	warned   string // the last problem with the rules
+	warned   string // the problem with the rules in the last scrape
 }
 
 // NewExporter returns a Server in place of the JMX exporter, with the beans of the sources. It does not serve yet, and
 // its listener must provide the exporter's TLS.
 func NewExporter(e *jmx.Exporter, sources []Source, log *zap.Logger) *Server {
-	page := &exporterPage{exporter: e, sources: sources, rates: newRates(time.Now()), log: log}
-	scrapes := newScrapes(page.write, log, collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	page := &exporterPage{exporter: e, sources: sources, process: newProcessMetrics(log), rates: newRates(time.Now()),
+		log: log}
+	scrapes := newScrapes(page.write)
 	handle := func(w http.ResponseWriter, r *http.Request) {
 		user, password, sent := r.BasicAuth()
 		switch {
@@ -46,16 +47,22 @@ func NewExporter(e *jmx.Exporter, sources []Source, log *zap.Logger) *Server {
 }
 
 // write runs to its end even if the client leaves, because rates and matches forget the beans that a scrape lacks.
-func (e *exporterPage) write(ctx context.Context, out *bufio.Writer) error {
+func (e *exporterPage) write(r *http.Request, out *bufio.Writer) (err error) {
+	selection := jmx.Selection{Wanted: r.URL.Query()["name[]"]}
+	if selection.Taken, err = e.process.write(out, selection.Wants); err != nil {
+		return err
+	}
 	e.rates.beginScrape(time.Now())
-	err := e.exporter.Scrape(out, func(sink jmx.Sink) {
+	err = e.exporter.Scrape(out, selection, func(sink jmx.Sink) {
 		beans := &beanWriter{sink: sink, rates: e.rates}
-		p := &Page{ctx: context.WithoutCancel(ctx), results: map[string]any{}, beans: beans}
+		p := &Page{ctx: context.WithoutCancel(r.Context()), results: map[string]any{}, beans: beans}
 		for _, source := range e.sources {
 			source(p)
 		}
 	})
-	if err != nil && err.Error() != e.warned {
+	if err == nil {
+		e.warned = ""
+	} else if err.Error() != e.warned {
 		e.warned = err.Error()
 		e.log.Warn("The rules of the JMX exporter cannot be applied completely",
 			zap.String("file", e.exporter.File), zap.Error(err))

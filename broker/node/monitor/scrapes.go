@@ -10,9 +10,7 @@ import (
 	"time"
 
 	"github.com/klauspost/compress/gzip"
-	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
-	"github.com/prometheus/common/expfmt"
 	"go.uber.org/zap"
 )
 
@@ -22,9 +20,7 @@ const maxClientDelay = 3 * time.Second
 
 // scrapes serves a page of metrics, one request at a time.
 type scrapes struct {
-	page    func(context.Context, *bufio.Writer) error
-	process *prometheus.Registry // the metrics of Go and of the process
-	log     *zap.Logger
+	page    func(*http.Request, *bufio.Writer) error
 	running chan struct{} // has an element while a request is served
 
 	mu      sync.Mutex          // guards the fields below
@@ -33,17 +29,19 @@ type scrapes struct {
 	writing time.Time           // start of the write in progress; zero if there is none
 }
 
-func newScrapes(page func(context.Context, *bufio.Writer) error, log *zap.Logger, c ...prometheus.Collector) *scrapes {
-	s := &scrapes{page: page, process: prometheus.NewRegistry(), log: log, running: make(chan struct{}, 1)}
-	s.process.MustRegister(c...)
-	return s
+func newScrapes(page func(*http.Request, *bufio.Writer) error) *scrapes {
+	return &scrapes{page: page, running: make(chan struct{}, 1)}
 }
 
 // newMetricsScrapes returns the handler of /metrics.
 func newMetricsScrapes(sources []Source, log *zap.Logger) *scrapes {
-	page := func(ctx context.Context, out *bufio.Writer) error { return writePage(ctx, out, sources) }
-	return newScrapes(page, log, collectors.NewGoCollector(),
-		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	process := newProcessMetrics(log, collectors.NewGoCollector())
+	return newScrapes(func(r *http.Request, out *bufio.Writer) error {
+		if _, err := process.write(out, func(string) bool { return true }); err != nil {
+			return err
+		}
+		return writePage(r.Context(), out, sources)
+	})
 }
 
 // ServeHTTP implements http.Handler.
@@ -57,11 +55,11 @@ func (s *scrapes) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if acceptsGzip(r) {
 		w.Header().Set("Content-Encoding", "gzip")
 		compressed, _ := gzip.NewWriterLevel(s, gzip.BestSpeed) // it fails only for an invalid level
-		if err = s.writeAll(r.Context(), compressed); err == nil {
+		if err = s.writeAll(r, compressed); err == nil {
 			err = compressed.Close()
 		}
 	} else {
-		err = s.writeAll(r.Context(), s)
+		err = s.writeAll(r, s)
 	}
 	if err != nil {
 		panic(http.ErrAbortHandler) // so that a client cannot take a part of the page for all of it
@@ -77,18 +75,9 @@ func acceptsGzip(r *http.Request) bool {
 	return false
 }
 
-func (s *scrapes) writeAll(ctx context.Context, to io.Writer) error {
+func (s *scrapes) writeAll(r *http.Request, to io.Writer) error {
 	out := bufio.NewWriterSize(to, 64<<10)
-	families, err := s.process.Gather()
-	if err != nil {
-		s.log.Warn("Some metrics of the process cannot be read", zap.Error(err))
-	}
-	for _, f := range families {
-		if _, err := expfmt.MetricFamilyToText(out, f); err != nil {
-			return err
-		}
-	}
-	if err := s.page(ctx, out); err != nil {
+	if err := s.page(r, out); err != nil {
 		return err
 	}
 	return out.Flush()
