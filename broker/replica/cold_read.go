@@ -30,6 +30,9 @@ func (c *coldReads) read(log *partlog.Log, o *ReadOptions, res *ReadResult) (col
 	res.loaded = c.loaded.Load() // first, so that Moved notices every load that ends from now on
 	found, err := c.loads.Read(q, c)
 	res.Slice, res.State, res.Pending = found.Slice, found.State, found.Pending
+	if res.NextCold > 0 && !c.diskIsIdle() { // decided before this request starts its own loads
+		res.NextCold = 0
+	}
 	return found.Cold, err
 }
 
@@ -37,7 +40,7 @@ func (c *coldReads) read(log *partlog.Log, o *ReadOptions, res *ReadResult) (col
 // records are loaded only while the disk is idle.
 func (r *ReadResult) Load(p *Partition, o *ReadOptions, maxBytes int) {
 	switch {
-	case r.NextCold > 0 && r.Slice.Len > 0 && p.cold.diskIsIdle():
+	case r.NextCold > 0 && r.Slice.Len > 0:
 		p.cold.startLoad(o.Isolation, r.NextCold, maxBytes)
 	case r.Cold && !r.Pending:
 		p.cold.startLoad(o.Isolation, o.Start(), maxBytes)

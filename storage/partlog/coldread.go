@@ -97,9 +97,15 @@ func (r *reading) searchOld(q *Query) error {
 	return err
 }
 
+// minLimitForBlocks has room for the blocks of about a dozen readers. With a lower limit of vfs.OldPages, blocks would leave
+// the page cache before they are sent, and the disk would read them twice.
+const minLimitForBlocks = 128 * vfs.BlockBytes
+
 // loadsBlocks reports whether the query is a Load whose reader will need only a few reads for a block.
 func (q *Query) loadsBlocks() bool {
-	return q.loadBytes == math.MaxInt64 && q.MaxBytes >= vfs.BlockBytes/4
+	limit := q.Log.OldPageLimit()
+	hasRoom := limit == 0 || limit >= minLimitForBlocks
+	return hasRoom && q.loadBytes == math.MaxInt64 && q.MaxBytes >= vfs.BlockBytes/4
 }
 
 // extendToBlockEnd returns the position up to which to load. It sets r.stop so that the search and the verification of the

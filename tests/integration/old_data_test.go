@@ -430,6 +430,35 @@ func TestOldDataAdvancesEvenly(t *testing.T) {
 	}
 }
 
+// Each response has records of all partitions, because the loads run while the previous one is on its way.
+func TestOldDataIsLoadedAheadInAllPartitions(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		const partitions = 6
+		c := startOldData(t, nearTrip)
+		id := c.CreateTopic("old", nil, slices.Repeat([][]int32{{1}}, partitions)...)
+		c.fill("old", partitions)
+		c.coolDown()
+		req := kmsg.NewPtrFetchRequest()
+		req.MaxWaitMillis, req.MinBytes, req.Topics = 500, 1, []kmsg.FetchRequestTopic{{TopicID: id}}
+		for i := range int32(partitions) {
+			p := kmsg.NewFetchRequestTopicPartition()
+			p.Partition, p.PartitionMaxBytes = i, 256<<10
+			req.Topics[0].Partitions = append(req.Topics[0].Partitions, p)
+		}
+		for fetch := range 5 {
+			resp, err := req.RequestWith(c.Ctx, c.Client.Broker(1))
+			c.Must(err)
+			for _, p := range resp.Topics[0].Partitions {
+				req.Topics[0].Partitions[p.Partition].FetchOffset += int64(len(p.RecordBatches) / oldRecordBytes)
+				if fetch > 1 && len(p.RecordBatches) == 0 && bubble.ClockPassesLocks {
+					t.Errorf("response %d has no records of partition %d", fetch, p.Partition)
+				}
+			}
+			time.Sleep(800 * time.Millisecond)
+		}
+	})
+}
+
 // The reads of a cloud volume take 2 ms each, and do not wait for each other.
 func TestOldDataFillsADeepQueue(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {

@@ -2,7 +2,7 @@
 //
 // A fetch does not wait for the disk, because its other partitions would wait too. Loads.Read leaves cold records out, and the
 // fetch then starts loads for some of its partitions. A load brings the records into the page cache in the background, and
-// wakes the fetch. It usually reads to the end of a block of the file (vfs.BlockBytes), which lasts for two reads.
+// wakes the fetch. Unless memory is short, it reads to the end of a block (vfs.BlockBytes), which lasts for two reads.
 //
 // vfs.OldPages limits what the loads put into the disk's queue and into the page cache. O_DIRECT needs about as much CPU time,
 // but each consumer of the same records would read the disk again.

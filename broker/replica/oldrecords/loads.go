@@ -9,7 +9,8 @@ import (
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
-// A load reads at least as many bytes as the reader has asked for, within these bounds.
+// A load reads at least as many bytes as the reader has asked for, within these bounds. The minimum applies only to a reader
+// that continues, because a reader that seeks may want no more.
 const (
 	minLoadBytes = 256 << 10
 	maxLoadBytes = 4 << 20
@@ -37,6 +38,8 @@ type Host interface {
 // Loads reads and loads the records of one partition. The zero value is ready for use, and it is safe for concurrent use.
 type Loads struct {
 	table atomic.Pointer[table] // nil until a read has met cold records
+	// expected is the offset at which the latest reader may need a load if it continues.
+	expected atomic.Int64
 }
 
 // State describes the records of a read.
@@ -58,8 +61,16 @@ type Result struct {
 }
 
 // Read is like Query.Read, but leaves out cold records.
-func (l *Loads) Read(q partlog.Query, host Host) (res Result, err error) {
+func (l *Loads) Read(q partlog.Query, host Host) (Result, error) {
 	t := l.table.Load()
+	res, err := l.read(t, q, host)
+	if t != nil && res.Slice.Len > 0 {
+		l.expected.Store(int64(max(res.Slice.End, res.NextCold)))
+	}
+	return res, err
+}
+
+func (l *Loads) read(t *table, q partlog.Query, host Host) (res Result, err error) {
 	earlier, cold := t.find(q.From, host)
 	limit := q.Limit
 	if earlier.end > q.From {
@@ -83,7 +94,7 @@ func (l *Loads) Read(q partlog.Query, host Host) (res Result, err error) {
 			t.forget()
 			res.Slice.Release()
 			q.Limit = limit
-			return l.Read(q, host)
+			return l.read(t, q, host)
 		}
 		return res, nil
 	}
@@ -114,7 +125,10 @@ func (l *Loads) Start(q partlog.Query, withAborts bool, host Host) {
 	if !t.begin(q.From) {
 		return
 	}
-	q.MaxBytes, q.MinOneBatch = min(max(q.MaxBytes, minLoadBytes), maxLoadBytes), true
+	if q.From > 0 && int64(q.From) == l.expected.Load() {
+		q.MaxBytes = max(q.MaxBytes, minLoadBytes)
+	}
+	q.MaxBytes, q.MinOneBatch = min(q.MaxBytes, maxLoadBytes), true
 	host.Enqueue(func() {
 		o := run(q, withAborts)
 		o.endedAt = host.Now()

@@ -18,10 +18,11 @@ const pageBytes = 4096
 // world is one partition with one segment, whose log file has a page cache. It runs the loads when the test says so.
 type world struct {
 	vfs.FS
-	t     *testing.T
-	log   *partlog.Log
-	loads Loads
-	queue []func()
+	t       *testing.T
+	options partlog.Options
+	log     *partlog.Log
+	loads   Loads
+	queue   []func()
 
 	cached      map[int64]bool // by page
 	loadedBytes int64
@@ -88,21 +89,28 @@ func newWorld(t *testing.T, size int64, restart bool, batchBytes func() int) *wo
 	w := &world{FS: vfs.NewMem(), t: t, cached: map[int64]bool{}}
 	w.must(w.MkdirAll("/data"))
 	env := &partlog.Env{Clock: func() int64 { return 1 }, ProducerExpirationMs: 1, MaxTxnTimeoutMs: 1}
-	o := partlog.Options{FS: w, Dir: "/data/t-0", TP: ids.TopicPartition{Topic: "t"}, Config: new(partlog.DefaultConfig()), Env: env}
+	w.options = partlog.Options{FS: w, Dir: "/data/t-0", Config: new(partlog.DefaultConfig()), Env: env}
 	var err error
-	w.log, err = partlog.Open(o)
+	w.log, err = partlog.Open(w.options)
 	w.must(err)
 	for w.log.Size() < size {
 		w.append(2, batchBytes()/2)
 	}
 	if restart {
-		o.CleanShutdown, o.RecoveryPoint = true, w.log.EndOffset()
-		w.must(w.log.Close(true))
-		w.log, err = partlog.Open(o)
-		w.must(err)
+		w.reopen(w)
 	}
 	w.age()
 	return w
+}
+
+func (w *world) reopen(fsys vfs.FS) {
+	o := w.options
+	o.FS, o.CleanShutdown, o.RecoveryPoint = fsys, true, w.log.EndOffset()
+	w.must(w.log.Close(true))
+	var err error
+	w.log, err = partlog.Open(o)
+	w.must(err)
+	w.age()
 }
 
 func (w *world) append(records, valueBytes int) {
@@ -212,6 +220,32 @@ func TestReaderThatLoadsAheadMeetsNoColdRecords(t *testing.T) {
 		if ahead := w.loadedBytes - int64(from)*32_000; ahead > 2*vfs.BlockBytes+1<<20 {
 			t.Fatalf("%d bytes are loaded ahead of offset %d", ahead, from)
 		}
+	}
+}
+
+func TestOnlyAReaderThatContinuesGetsMoreThanItAsksFor(t *testing.T) {
+	w := newWorld(t, 1<<20, false, func() int { return 2000 })
+	from := ids.Offset(0)
+	for _, isFirst := range []bool{true, false} {
+		for state := (State{}); !state.Cold; {
+			from, state = w.fetch(from, 10_000, false)
+		}
+		w.runLoads()
+		if isSmall := w.loadedBytes < minLoadBytes; isSmall != isFirst {
+			t.Errorf("%d bytes are loaded at offset %d", w.loadedBytes, from)
+		}
+	}
+}
+
+func TestSmallPageCacheGetsNoBlocks(t *testing.T) {
+	w := newWorld(t, 3*vfs.BlockBytes, false, func() int { return 64_000 })
+	pool := vfs.NewPool(w, "/data", vfs.NewDescriptors(10))
+	pool.LimitOldPages(32 << 20)
+	w.reopen(pool)
+	w.fetch(0, 1<<20, false)
+	w.runLoads()
+	if w.loadedBytes < 1<<20 || w.loadedBytes >= vfs.BlockBytes {
+		t.Errorf("a load of 1 MiB has read %d bytes", w.loadedBytes)
 	}
 }
 
