@@ -36,7 +36,7 @@ func TestDoctorNotesApplicationsThatAreRefused(t *testing.T) {
 			}, 2*time.Second)
 		}
 		time.Sleep(3 * usage.Period)
-		awaitDoctorText(c, `Note: .*client id denied.*Produce requests with TOPIC_AUTHORIZATION_FAILED.*gregor acl allow`)
+		awaitDoctorText(c, `Note: .*client id denied.*Produce requests for the topic denied with TOPIC_AUTHORIZATION_FAILED.*gregor acl allow`)
 		awaitDoctorText(c, `Note: .*client id large.*MESSAGE_TOO_LARGE 30 times per minute.*it writes to large.*max.message.bytes`)
 		awaitDoctorText(c, `Note: .*client id keyless.*INVALID_RECORD.*it writes to keyless`)
 		awaitDoctorText(c, `Note: .*client id typo.*UNKNOWN_TOPIC_OR_PARTITION`)
