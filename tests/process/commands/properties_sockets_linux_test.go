@@ -95,8 +95,9 @@ func TestFetchersHaveTheirReceiveBuffer(t *testing.T) {
 	t.Parallel()
 	first := rig.StartBroker(t)
 	second := first.StartSecond("num.replica.fetchers=2", "replica.socket.receive.buffer.bytes=90000")
-	first.CreateOn("copied-0", 1, 2)
-	first.CreateOn("copied-1", 1, 2) // has another fetcher
+	for i := range 8 { // enough for both fetchers to get a topic
+		first.CreateOn("copied-"+strconv.Itoa(i), 1, 2)
+	}
 	rig.Await(t, func() error {
 		sizes, err := receiveBuffers(second.Program)
 		if err != nil {

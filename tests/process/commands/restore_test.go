@@ -349,7 +349,7 @@ func TestChoosingATopicIDNeedsAlterOnTheCluster(t *testing.T) {
 func TestFilesOfATieredBroker(t *testing.T) {
 	t.Parallel()
 	data := filepath.Join(tieredSample(t), "data")
-	runProgram(t, nil, nil, "check", data).want(0, `(?m)^nothing is damaged`, ``)
+	runProgram(t, nil, nil, "check", data).want(0, `(?m)^nothing is wrong`, ``)
 	runProgram(t, nil, nil, "dump", "--records", filepath.Join(data, "__remote_log_metadata-3")).want(0,
 		`type=RemoteLogSegmentMetadata state=COPY_SEGMENT_STARTED topic=txn topicId=GM5p495zQZaFPLjZdhdMAA partition=0 segmentId=cxhP6NmtTLKcPA9XNICqQA startOffset=0 endOffset=101 `, ``)
 	files, _ := filepath.Glob(filepath.Join(data, "__remote_log_metadata-*", "*.log"))
