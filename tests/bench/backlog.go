@@ -45,7 +45,7 @@ func ofBacklogs() (s stage) {
 		name: "backlog-restart", subject: backlogs, run: onNode(readAfterRestart), rows: []row{
 			shows("disk_cpu", "a backlog on the disk after a restart, 48 partitions: CPU with franz-go", "s/GiB", cheaper),
 			shows("disk_MBps", "… rate", "MB/s", atLeast(1).times(kafka)),
-			shows("cached_cpu", "the same in the page cache: CPU", "s/GiB", cheaper),
+			shows("cached_cpu", "a backlog in the page cache after a restart: CPU with franz-go", "s/GiB", cheaper),
 			shows("cached_MBps", "… rate", "MB/s", atLeast(1).times(kafka)),
 		}})
 	return s

@@ -31,8 +31,8 @@ var firstSearchedTime = time.Now().Add(-time.Hour).UnixMilli()
 func ofTimeSearches() (s stage) {
 	for _, x := range []timeSearch{
 		{"times-segment", "ListOffsets by timestamp in a sealed segment of 1 GiB", 1, 1_070_000, 16 << 10, "retention.ms=-1"},
-		{"times-partitions", "the same in 500 partitions of 100 kB, in one request", 500, 100, 16 << 10, "retention.ms=-1"},
-		{"times-segments", "the same in 3,000 segments", 1, 3000, 2 * searchedValueBytes, "segment.ms=1"},
+		{"times-partitions", "ListOffsets by timestamp in 500 small partitions at once", 500, 100, 16 << 10, "retention.ms=-1"},
+		{"times-segments", "ListOffsets by timestamp in 3,000 segments", 1, 3000, 2 * searchedValueBytes, "segment.ms=1"},
 	} {
 		s.measurements = append(s.measurements, measurement{
 			name: x.name, subject: backlogs, run: onNode(x.search), kafka: afterWarmUps, rows: []row{
