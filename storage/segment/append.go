@@ -85,10 +85,7 @@ func (s *Segment) Activate(interval int32) error {
 	if _, err := s.Log(); err != nil {
 		return err
 	}
-	if _, err := s.Index(interval); err != nil {
-		return err
-	}
-	if _, err := s.Times(interval); err != nil {
+	if err := s.LoadIndexes(interval); err != nil {
 		return err
 	}
 	if _, err := s.MaxTimestamp(interval); err != nil {

@@ -138,10 +138,7 @@ func (s *Segment) EndTailScan(t *TailScan) error {
 // reindexForMax is for a scan that has not reached the batch of the last time entry. Either the offset entry at which the scan
 // began is wrong, or the log is damaged. In the second case the time entry is all that is known of the hidden batches.
 func (s *Segment) reindexForMax(last TimestampOffset, interval int32) error {
-	if _, err := s.Index(interval); err != nil { // Reindex may keep the old indexes
-		return err
-	}
-	if _, err := s.Times(interval); err != nil {
+	if err := s.LoadIndexes(interval); err != nil { // Reindex may keep the old indexes
 		return err
 	}
 	if _, err := s.Reindex(interval); err != nil {

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/sync/semaphore"
+	"github.com/gregorbroker/gregor/internal/semaphore"
 )
 
 // OldPages limits the page cache that old records take: those that are read from the disk, and those that are written
@@ -56,7 +56,7 @@ const (
 func (p *Pool) LimitOldPages(limit int64) { p.old = newOldPages(p, limit) }
 
 func newOldPages(fsys FS, limit int64) *OldPages {
-	return &OldPages{fsys: fsys, limit: limit, queue: semaphore.NewWeighted(queuedBytes)}
+	return &OldPages{fsys: fsys, limit: limit, queue: semaphore.New(queuedBytes)}
 }
 
 // OldPagesOf returns the OldPages of a log directory's Pool, and nil for other file systems.
