@@ -50,7 +50,9 @@ func endOfElement(pattern string, i int) int {
 		return i + 1
 	case strings.HasPrefix(rest, "["):
 		class, _, closed := strings.Cut(rest[1:], "]")
-		if !closed || class == "" || class == "^" || strings.HasSuffix(class, `\`) || strings.ContainsAny(class, "[Q") {
+		bracketIsLiteral := class == "" || class == "^" || strings.HasSuffix(class, `\`)
+		mayNestOrQuote := strings.ContainsAny(class, "[Q")
+		if !closed || bracketIsLiteral || mayNestOrQuote {
 			return -1
 		}
 		return i + 1 + len(class)

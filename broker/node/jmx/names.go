@@ -15,7 +15,8 @@ func safeName(name string) string {
 		if i == 0 && isDigit {
 			out = append(out, '_')
 		}
-		if isDigit || c == ':' || c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' {
+		isLetter := c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z'
+		if isDigit || isLetter || c == ':' {
 			out = append(out, c)
 		} else if len(out) == 0 || out[len(out)-1] != '_' {
 			out = append(out, '_')

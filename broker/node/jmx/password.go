@@ -54,7 +54,8 @@ func newPassword(s section) (*Password, error) {
 		digits = strings.Repeat("0", max(0, 2*algorithm.hash().Size()-len(digits))) + digits
 	}
 	want, err := hex.DecodeString(digits)
-	if err != nil || p.user == "" || salt == "" || get("passwordHash") == "" || len(want) == 0 {
+	hasHash := err == nil && get("passwordHash") != "" && len(want) > 0
+	if p.user == "" || salt == "" || !hasHash {
 		return nil, errors.New("the username, the salt or a hexadecimal passwordHash is missing: set all three")
 	}
 	if n, err := strconv.Atoi(get("iterations")); err == nil && n > 0 && algorithm.iterations > 0 {
