@@ -20,7 +20,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/gregorbroker/gregor/broker/node/inprocess"
+	"github.com/gregorbroker/gregor/node/inprocess"
 	_ "github.com/gregorbroker/gregor/storage/objects/cloud" // adds the stores of the clouds
 )
 

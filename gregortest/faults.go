@@ -3,9 +3,9 @@ package gregortest
 import (
 	"time"
 
-	"github.com/gregorbroker/gregor/broker/node/cluster"
-	"github.com/gregorbroker/gregor/broker/node/faultdisk"
-	"github.com/gregorbroker/gregor/broker/node/faultnet"
+	"github.com/gregorbroker/gregor/node/cluster"
+	"github.com/gregorbroker/gregor/node/faultdisk"
+	"github.com/gregorbroker/gregor/node/faultnet"
 )
 
 // Kill crashes nodes at the same instant, as SIGKILL does. Nothing more reaches their disks or the network; their

@@ -4,7 +4,7 @@
 //   - A Call is an operation of its own that travels in a request of Kafka. calls.go declares them all.
 //   - A Tag or Flag is a tagged field (KIP-482). Each is declared beside its payload, in the file of its subject.
 //   - A Capability is something that only some nodes can do. Supports says whether a node has it.
-//   - This file has the other signals, except for ids.FullDir and the client ids in broker/node/greetings.go and
+//   - This file has the other signals, except for ids.FullDir and the client ids in node/greetings.go and
 //     broker/api/repair_permission.go.
 //
 // docs/reference/extensions.md is generated from the comments here. docs/internals/extensions.md says how to add one.

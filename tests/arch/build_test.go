@@ -67,10 +67,10 @@ func TestCostlyTypesStayInTheirPackages(t *testing.T) {
 		}
 		graphs[s.pkg].add(s.file)
 	}
-	accepted := []string{"internal/sortedmap.Read", "internal/sortedmap.Write", "broker/node.Node"}
+	accepted := []string{"internal/sortedmap.Read", "internal/sortedmap.Write", "node.Node"}
 	for pkg, graph := range graphs {
 		isCostly := func(name string) bool {
-			return strings.HasPrefix(name, "btree.") || name == "node.Node" || pkg == "broker/node" && name == "Node"
+			return strings.HasPrefix(name, "btree.") || name == "node.Node" || pkg == "node" && name == "Node"
 		}
 		for name := range graph {
 			if !ast.IsExported(name) || slices.Contains(accepted, pkg+"."+name) {

@@ -10,13 +10,13 @@ import (
 )
 
 // passOnDeletions has the packages that carry out what their callers have decided, or that no node runs.
-var passOnDeletions = []string{"storage/deletion", "storage/vfs", "storage/objects", "broker/node/faultdisk", "protocol/schema/gen", "tests"}
+var passOnDeletions = []string{"storage/deletion", "storage/vfs", "storage/objects", "node/faultdisk", "protocol/schema/gen", "tests"}
 
 // withoutReason counts the uses that look like a deletion and need no deletion.Reason.
 var withoutReason = map[string]int{
 	// No files.
 	"tools/console/web: d.Truncate": 1, "sharegroup: p.window.Truncate": 1, "storage/remote: c.idle.Remove": 2,
-	"broker/node/cluster: time.Now().Add(margin).Truncate": 1,
+	"node/cluster: time.Now().Add(margin).Truncate": 1,
 	// A wrapper of the store.
 	"storage/remote: c.Store.Delete": 1,
 	// New files, in place of those that a crash has left unfinished.
@@ -31,7 +31,7 @@ var withoutReason = map[string]int{
 	// The JUnit report that the user has named.
 	"tools/cli/chaoscmd: os.WriteFile": 2,
 	// The certificates, the lock and the temporary folders of nodes inside another program.
-	"broker/node/cluster: os.WriteFile": 1, "broker/node/cluster: os.Remove": 2, "broker/node/cluster: os.RemoveAll": 2, "broker/node/inprocess: os.RemoveAll": 1,
+	"node/cluster: os.WriteFile": 1, "node/cluster: os.Remove": 2, "node/cluster: os.RemoveAll": 2, "node/inprocess: os.RemoveAll": 1,
 }
 
 // bareDeletion returns the name by which a node of the syntax tree may delete data without a reason, or "".

@@ -37,13 +37,13 @@ var allowed = []struct {
 	{"groupcoord/runtime", []string{"groupcoord", "protocol"}, "the runtime reaches logs through ports that broker implements"},
 	{"groupcoord", []string{"groupcoord", "protocol"}, "groupcoord declares ports; broker implements them"},
 	{"sharegroup", []string{"sharegroup", "groupcoord", "protocol"}, "sharegroup → groupcoord → protocol"},
-	{"broker/node", []string{"broker", "controller", "groupcoord", "sharegroup", "storage", "protocol"}, "a node connects a broker and a controller"},
+	{"node", []string{"node", "broker", "controller", "groupcoord", "sharegroup", "storage", "protocol"}, "a node connects a broker and a controller"},
 	{"broker", []string{"broker", "sharegroup", "groupcoord", "storage", "controller/image", "controller/authz", "controller/records", "protocol"}, "broker uses the controller's image only"},
 	{"internal/fair", []string{}, "it is a leaf"},
 	{"internal/machine", []string{}, "it is a leaf"},
 	{"internal", nil, "internal has only leaves"},
-	{"gregortest", []string{"broker/node"}, "gregortest has only the signatures of a cluster"},
-	{".", []string{"gregortest", "broker", "controller", "storage", "protocol"}, "the root package starts nodes"},
+	{"gregortest", []string{"node"}, "gregortest has only the signatures of a cluster"},
+	{".", []string{"gregortest", "node", "broker", "controller", "storage", "protocol"}, "the root package starts nodes"},
 	{"tools/human", []string{}, "it only formats and parses texts"},
 	{"tools/admin/doctor", []string{"tools/admin", "tools/transfer/mirror", "tools/human", "controller", "storage", "protocol"}, "checks do not know their faces"},
 	{"tools/admin", []string{"tools/admin", "tools/human", "controller", "storage", "protocol"}, "operations do not know their faces"},
@@ -52,7 +52,7 @@ var allowed = []struct {
 	{"tools/transfer", []string{"tools/transfer", "tools/admin", "tools/human", "controller", "storage", "protocol"}, "engines do not know their commands"},
 	{"tools/apply", []string{"tools/apply", "tools/admin", "tools/transfer", "tools/human", "controller/authz", "protocol"}, "it is a client, and does not know its commands"},
 	{"tools/chaos", []string{"gregortest", "tools/chaos", "tools/admin", "tools/transfer", "tools/human", "protocol"}, "it sees the cluster only as a test and a client do"},
-	{"tools", []string{".", "tools", "broker", "controller", "groupcoord", "sharegroup", "storage", "protocol"}, "the tools are above the server"},
+	{"tools", []string{".", "tools", "node", "broker", "controller", "groupcoord", "sharegroup", "storage", "protocol"}, "the tools are above the server"},
 	{"cmd", []string{"tools", "protocol/login", "storage/objects/cloud"}, "cmd only assembles the program"},
 	{"examples", nil, "readers copy an example into their own module"},
 	{"tests", []string{""}, "tests may import anything"},
@@ -110,7 +110,7 @@ func mayImport(may []string, dep string) bool {
 // The operations on a cluster and their faces reach it only through Kafka's protocol, like any client.
 func TestClientsDoNotImportTheServer(t *testing.T) {
 	notClients := []string{"tools/cli/server", "tools/cli/offline", "tools/cli/dump", "tools/cli/runcmd", "tools/cli/chaoscmd", "tools/chaos"}
-	server := []string{"broker", "controller/decide", "sharegroup", "groupcoord"}
+	server := []string{"node", "broker", "controller/decide", "sharegroup", "groupcoord"}
 	isIn := func(folders []string, pkg string) bool {
 		return slices.ContainsFunc(folders, func(folder string) bool { return under(pkg, folder) })
 	}

@@ -11,7 +11,7 @@ import (
 
 // slashNames lists the code that may import path, with the names that have slashes on every system.
 var slashNames = map[string]string{
-	"broker/node/config/variables":     "paths in the container image",
+	"node/config/variables":            "paths in the container image",
 	"internal/machine/cgroup.go":       "names of an fs.FS",
 	"storage/objects":                  "keys of objects",
 	"storage/vfs":                      "the file system in memory",

@@ -22,7 +22,7 @@ func TestPrivateFilesAreInOneTable(t *testing.T) {
 	section, _, _ = strings.Cut(section, "\n## ")
 	names := slices.Concat(privatefile.Names[:]...)
 	for _, s := range load(t) {
-		if s.test || under(s.pkg, "tests") || s.pkg == "broker/node/monitor" { // a metric is called high-watermark
+		if s.test || under(s.pkg, "tests") || s.pkg == "node/monitor" { // a metric is called high-watermark
 			continue
 		}
 		ast.Inspect(s.file, func(n ast.Node) bool {

@@ -11,7 +11,7 @@ import (
 var processWide = map[string][]string{
 	"os.Exit": nil, "signal.Notify": nil, "signal.NotifyContext": nil, "signal.Ignore": nil, "debug.SetMemoryLimit": nil,
 	"os.Stdout": nil, "os.Stderr": {"gregortest/cluster.go"}, "os.Setenv": nil, "os.Getenv": nil, "os.Environ": nil, "os.Chdir": nil, "http.DefaultClient": nil,
-	"os.LookupEnv": {"protocol/configs/environment.go", "broker/node/config/node.go", "protocol/configs/properties/providers.go", "tests/rig/testseed/testseed.go"},
+	"os.LookupEnv": {"protocol/configs/environment.go", "node/config/node.go", "protocol/configs/properties/providers.go", "tests/rig/testseed/testseed.go"},
 }
 
 // A program may run many nodes, beside its own work. So only the program and its tools decide about the process.
@@ -44,7 +44,7 @@ func TestProgramHasNoPartOfTheServer(t *testing.T) {
 			dep := strings.TrimPrefix(strings.Trim(imp.Path.Value, `"`), module+"/")
 			isProgram := under(s.pkg, "cmd") || under(s.pkg, "tools")
 			if isProgram && !s.test && slices.Contains(parts, dep) {
-				t.Errorf("%s imports %s: broker/node connects the parts of the server", s.path, dep)
+				t.Errorf("%s imports %s: node connects the parts of the server", s.path, dep)
 			}
 		}
 	}

@@ -17,7 +17,7 @@ import (
 // starters are the functions that start nodes inside a process, by the folder of their package.
 var starters = map[string][]string{
 	".": {"Start", "StartCluster"}, "gregortest": {"Start", "StartCluster"},
-	"broker/node": {"Start"}, "broker/node/cluster": {"Start"}, "broker/node/inprocess": {"Start"},
+	"node": {"Start"}, "node/cluster": {"Start"}, "node/inprocess": {"Start"},
 }
 
 // mayStartNodes has the folders and files whose tests do not use the rig, besides those of the Go API. The list may only shrink.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/gregorbroker/gregor/broker/node/faultdisk"
+	"github.com/gregorbroker/gregor/node/faultdisk"
 	"github.com/gregorbroker/gregor/tests/rig"
 )
 

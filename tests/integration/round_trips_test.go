@@ -13,9 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/broker/node/faultdisk"
-	"github.com/gregorbroker/gregor/broker/node/faultnet"
 	"github.com/gregorbroker/gregor/internal/bubble"
+	"github.com/gregorbroker/gregor/node/faultdisk"
+	"github.com/gregorbroker/gregor/node/faultnet"
 	"github.com/gregorbroker/gregor/tests/rig"
 )
 

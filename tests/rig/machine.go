@@ -12,9 +12,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gregorbroker/gregor/broker/node/config"
-	"github.com/gregorbroker/gregor/broker/node/faultdisk"
-	"github.com/gregorbroker/gregor/broker/node/faultnet"
+	"github.com/gregorbroker/gregor/node/config"
+	"github.com/gregorbroker/gregor/node/faultdisk"
+	"github.com/gregorbroker/gregor/node/faultnet"
 	"github.com/gregorbroker/gregor/tests/rig/loopback"
 	"github.com/gregorbroker/gregor/tests/rig/node"
 )

@@ -16,9 +16,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
-	"github.com/gregorbroker/gregor/broker/node/cluster"
-	"github.com/gregorbroker/gregor/broker/node/faultnet"
-	"github.com/gregorbroker/gregor/broker/node/inprocess"
+	"github.com/gregorbroker/gregor/node/cluster"
+	"github.com/gregorbroker/gregor/node/faultnet"
+	"github.com/gregorbroker/gregor/node/inprocess"
 	"github.com/gregorbroker/gregor/storage/vfs"
 	"github.com/gregorbroker/gregor/tests/rig/load"
 )

@@ -3,8 +3,8 @@ package nodes
 import (
 	"time"
 
-	"github.com/gregorbroker/gregor/broker/node/cluster"
-	"github.com/gregorbroker/gregor/broker/node/faultdisk"
+	"github.com/gregorbroker/gregor/node/cluster"
+	"github.com/gregorbroker/gregor/node/faultdisk"
 )
 
 func (r *run) hangDisk(d cluster.Disk) error {

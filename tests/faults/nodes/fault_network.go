@@ -9,8 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/gregorbroker/gregor/broker/node/cluster"
-	"github.com/gregorbroker/gregor/broker/node/faultnet"
+	"github.com/gregorbroker/gregor/node/cluster"
+	"github.com/gregorbroker/gregor/node/faultnet"
 )
 
 // isolate cuts a node off from the other nodes. Clients still reach it, and must not get old answers from it.

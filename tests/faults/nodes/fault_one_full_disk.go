@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/gregorbroker/gregor/broker/node/cluster"
 	"github.com/gregorbroker/gregor/controller/balance"
+	"github.com/gregorbroker/gregor/node/cluster"
 )
 
 // oneFullDisk fills one of a broker's two disks. The balancers' plan must move the replicas to the other, so that all goes on while

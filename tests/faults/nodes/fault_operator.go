@@ -4,7 +4,7 @@ import (
 	"errors"
 	"math/rand/v2"
 
-	"github.com/gregorbroker/gregor/broker/node/cluster"
+	"github.com/gregorbroker/gregor/node/cluster"
 )
 
 // The mistakes of this file leave a complete copy of everything, so all guarantees hold through them.

@@ -3,7 +3,7 @@ package nodes
 import (
 	"slices"
 
-	"github.com/gregorbroker/gregor/broker/node/cluster"
+	"github.com/gregorbroker/gregor/node/cluster"
 )
 
 // powerOne loses what one node had not synced. No acknowledged record may be lost, because another replica has it. The

@@ -7,10 +7,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gregorbroker/gregor/broker/node/cluster"
-	"github.com/gregorbroker/gregor/broker/node/config"
-	"github.com/gregorbroker/gregor/broker/node/format"
-	"github.com/gregorbroker/gregor/broker/node/recovery"
+	"github.com/gregorbroker/gregor/node/cluster"
+	"github.com/gregorbroker/gregor/node/config"
+	"github.com/gregorbroker/gregor/node/format"
+	"github.com/gregorbroker/gregor/node/recovery"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
 

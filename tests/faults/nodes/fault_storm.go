@@ -11,9 +11,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/gregorbroker/gregor/broker/node/cluster"
-	"github.com/gregorbroker/gregor/broker/node/faultdisk"
-	"github.com/gregorbroker/gregor/broker/node/faultnet"
+	"github.com/gregorbroker/gregor/node/cluster"
+	"github.com/gregorbroker/gregor/node/faultdisk"
+	"github.com/gregorbroker/gregor/node/faultnet"
 )
 
 // storm strikes many parts at random, and waits for no recovery in between. None of its faults may lose a record, in any

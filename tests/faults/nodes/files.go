@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gregorbroker/gregor/broker/node/cluster"
+	"github.com/gregorbroker/gregor/node/cluster"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
 

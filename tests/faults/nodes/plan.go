@@ -9,8 +9,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/gregorbroker/gregor/broker/node/cluster"
 	"github.com/gregorbroker/gregor/internal/bubble"
+	"github.com/gregorbroker/gregor/node/cluster"
 )
 
 // inVirtualTime is true with the build tag synctests. Without it, the clock of a bubble stands still when a lock of franz-go or of a

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/gregorbroker/gregor/broker/node/inprocess"
+	"github.com/gregorbroker/gregor/node/inprocess"
 )
 
 // progress is one thing that must not stop, such as the writes to a partition or the commits of a group.

@@ -87,7 +87,7 @@ func (c *cluster) testMetrics(t *testing.T) {
 		return // the page would lack rows
 	}
 	recorded.List(t, "metrics.txt", offered)
-	recorded.Page(t, "metrics.md", "tests/process/promises/metrics.md.tmpl and the help texts in broker/node/monitor", metricsPage(t, metrics))
+	recorded.Page(t, "metrics.md", "tests/process/promises/metrics.md.tmpl and the help texts in node/monitor", metricsPage(t, metrics))
 }
 
 // backupMetrics returns the promises for the metrics that no node has, because gregor backup status prints them.
@@ -223,7 +223,7 @@ func metricsPage(t *testing.T, metrics map[string]*metric) string {
 		m := metrics[name]
 		i := slices.IndexFunc(tables, func(table []string) bool { return regexp.MustCompile(table[1]).MatchString(name) })
 		if i < 0 || m.help == "" {
-			t.Errorf("%s needs a pattern in metrics.md.tmpl, and a help text or a line in broker/node/monitor/meanings.go", name)
+			t.Errorf("%s needs a pattern in metrics.md.tmpl, and a help text or a line in node/monitor/meanings.go", name)
 			continue
 		}
 		var labels []string

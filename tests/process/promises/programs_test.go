@@ -150,7 +150,7 @@ func get(t *testing.T, address, path string) (status int, body string) {
 
 // inMonitor returns the first group of each match in the shipped code of the HTTP port.
 func inMonitor(t *testing.T, pattern string) (found []string) {
-	files, err := filepath.Glob("../../../broker/node/monitor/*.go")
+	files, err := filepath.Glob("../../../node/monitor/*.go")
 	check(t, err)
 	for _, name := range files {
 		source, err := os.ReadFile(name)
@@ -162,7 +162,7 @@ func inMonitor(t *testing.T, pattern string) (found []string) {
 		}
 	}
 	if len(found) == 0 {
-		t.Fatalf("broker/node/monitor has no %s", pattern)
+		t.Fatalf("node/monitor has no %s", pattern)
 	}
 	return found
 }

@@ -22,8 +22,8 @@ import (
 	"go.uber.org/zap/zapcore"
 	"go.uber.org/zap/zaptest/observer"
 
-	"github.com/gregorbroker/gregor/broker/node"
-	"github.com/gregorbroker/gregor/broker/node/config"
+	"github.com/gregorbroker/gregor/node"
+	"github.com/gregorbroker/gregor/node/config"
 	"github.com/gregorbroker/gregor/protocol/conn"
 )
 

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gregorbroker/gregor/broker/node/faultnet"
+	"github.com/gregorbroker/gregor/node/faultnet"
 	"github.com/gregorbroker/gregor/protocol/conn"
 )
 

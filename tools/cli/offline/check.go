@@ -15,7 +15,7 @@ import (
 	"github.com/schollz/progressbar/v3"
 	"github.com/spf13/cobra"
 
-	"github.com/gregorbroker/gregor/broker/node/toonew"
+	"github.com/gregorbroker/gregor/node/toonew"
 	"github.com/gregorbroker/gregor/storage/check"
 	"github.com/gregorbroker/gregor/storage/segment"
 	"github.com/gregorbroker/gregor/storage/vfs"

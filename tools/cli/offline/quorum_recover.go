@@ -5,9 +5,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/gregorbroker/gregor/broker/node"
-	"github.com/gregorbroker/gregor/broker/node/format"
-	"github.com/gregorbroker/gregor/broker/node/recovery"
+	"github.com/gregorbroker/gregor/node"
+	"github.com/gregorbroker/gregor/node/format"
+	"github.com/gregorbroker/gregor/node/recovery"
 	"github.com/gregorbroker/gregor/storage/vfs"
 	"github.com/gregorbroker/gregor/tools/cli/command"
 	"github.com/gregorbroker/gregor/tools/cli/server"

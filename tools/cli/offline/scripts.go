@@ -3,7 +3,7 @@ package offline
 import (
 	"io"
 
-	"github.com/gregorbroker/gregor/broker/node/config"
+	"github.com/gregorbroker/gregor/node/config"
 	"github.com/gregorbroker/gregor/storage/vfs"
 	"github.com/gregorbroker/gregor/tools/cli/dump"
 	"github.com/gregorbroker/gregor/tools/scripts"

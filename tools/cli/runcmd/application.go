@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/gregorbroker/gregor/broker/node/cluster"
+	"github.com/gregorbroker/gregor/node/cluster"
 	"github.com/gregorbroker/gregor/tools/cli/child"
 	"github.com/gregorbroker/gregor/tools/cli/command"
 )

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gregorbroker/gregor/broker/node/cluster"
-	"github.com/gregorbroker/gregor/broker/node/faultnet"
+	"github.com/gregorbroker/gregor/node/cluster"
+	"github.com/gregorbroker/gregor/node/faultnet"
 )
 
 // addresses is the first line. Like an answer, it has only strings and integers, so a reader needs no JSON library.

@@ -12,10 +12,10 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/gregorbroker/gregor/broker/node"
-	"github.com/gregorbroker/gregor/broker/node/config"
-	"github.com/gregorbroker/gregor/broker/node/config/variables"
 	"github.com/gregorbroker/gregor/internal/lazyregexp"
+	"github.com/gregorbroker/gregor/node"
+	"github.com/gregorbroker/gregor/node/config"
+	"github.com/gregorbroker/gregor/node/config/variables"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/tools/cli/command"
 	"github.com/gregorbroker/gregor/tools/human"

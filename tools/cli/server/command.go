@@ -1,6 +1,6 @@
 // Package server runs nodes in this process: gregor server, and the development node or cluster of gregor without a
 // command. It owns what belongs to the process: the log's format, signals, systemd, the memory limit and the console's
-// port. The node itself is package broker/node.
+// port. The node itself is package node.
 package server
 
 import (
@@ -13,8 +13,8 @@ import (
 	"github.com/spf13/cobra"
 	"go.uber.org/zap"
 
-	"github.com/gregorbroker/gregor/broker/node"
-	"github.com/gregorbroker/gregor/broker/node/config"
+	"github.com/gregorbroker/gregor/node"
+	"github.com/gregorbroker/gregor/node/config"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/invariant"
 	"github.com/gregorbroker/gregor/tools/human"

@@ -13,8 +13,8 @@ import (
 
 	"go.uber.org/zap"
 
-	devcluster "github.com/gregorbroker/gregor/broker/node/cluster"
-	"github.com/gregorbroker/gregor/broker/node/inprocess"
+	devcluster "github.com/gregorbroker/gregor/node/cluster"
+	"github.com/gregorbroker/gregor/node/inprocess"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/configs/properties"
 	"github.com/gregorbroker/gregor/tools/human"

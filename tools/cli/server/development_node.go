@@ -14,10 +14,10 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/gregorbroker/gregor/broker/node"
-	devcluster "github.com/gregorbroker/gregor/broker/node/cluster"
-	"github.com/gregorbroker/gregor/broker/node/config"
-	"github.com/gregorbroker/gregor/broker/node/format"
+	"github.com/gregorbroker/gregor/node"
+	devcluster "github.com/gregorbroker/gregor/node/cluster"
+	"github.com/gregorbroker/gregor/node/config"
+	"github.com/gregorbroker/gregor/node/format"
 	"github.com/gregorbroker/gregor/protocol/configs/properties"
 	"github.com/gregorbroker/gregor/storage/logdir"
 	"github.com/gregorbroker/gregor/storage/vfs"

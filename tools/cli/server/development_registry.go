@@ -5,8 +5,8 @@ import (
 	"strconv"
 	"strings"
 
-	devcluster "github.com/gregorbroker/gregor/broker/node/cluster"
-	"github.com/gregorbroker/gregor/broker/node/config"
+	devcluster "github.com/gregorbroker/gregor/node/cluster"
+	"github.com/gregorbroker/gregor/node/config"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 )
 

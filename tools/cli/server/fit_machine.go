@@ -6,8 +6,8 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/gregorbroker/gregor/broker/node/config"
 	"github.com/gregorbroker/gregor/internal/machine"
+	"github.com/gregorbroker/gregor/node/config"
 )
 
 // goSharePercent is the part of the node's memory that Go's runtime may use. The rest is for the program's code,

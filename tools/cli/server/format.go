@@ -7,9 +7,9 @@ import (
 	"io/fs"
 	"time"
 
-	"github.com/gregorbroker/gregor/broker/node"
-	"github.com/gregorbroker/gregor/broker/node/config/variables"
-	"github.com/gregorbroker/gregor/broker/node/format"
+	"github.com/gregorbroker/gregor/node"
+	"github.com/gregorbroker/gregor/node/config/variables"
+	"github.com/gregorbroker/gregor/node/format"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/storage/logdir"
 	"github.com/gregorbroker/gregor/storage/vfs"

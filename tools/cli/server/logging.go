@@ -12,7 +12,7 @@ import (
 	"go.uber.org/zap/buffer"
 	"go.uber.org/zap/zapcore"
 
-	"github.com/gregorbroker/gregor/broker/node"
+	"github.com/gregorbroker/gregor/node"
 	"github.com/gregorbroker/gregor/tools/human"
 )
 

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gregorbroker/gregor/broker/node/config"
 	"github.com/gregorbroker/gregor/internal/fallback"
+	"github.com/gregorbroker/gregor/node/config"
 	"github.com/gregorbroker/gregor/protocol/configs"
 )
 

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/gregorbroker/gregor/broker/node/format"
+	"github.com/gregorbroker/gregor/node/format"
 	"github.com/gregorbroker/gregor/storage/logdir"
 )
 

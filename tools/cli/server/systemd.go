@@ -14,7 +14,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/gregorbroker/gregor/broker/node"
+	"github.com/gregorbroker/gregor/node"
 )
 
 const (
