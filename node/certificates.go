@@ -16,7 +16,7 @@ import (
 	"github.com/gregorbroker/gregor/node/monitor"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/gregorbroker/gregor/protocol/tlsconfig"
+	"github.com/gregorbroker/gregor/protocol/security/tlsconfig"
 )
 
 const (

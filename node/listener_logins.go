@@ -18,8 +18,8 @@ import (
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/conn"
-	"github.com/gregorbroker/gregor/protocol/login"
-	"github.com/gregorbroker/gregor/protocol/sasl"
+	"github.com/gregorbroker/gregor/protocol/security/login"
+	"github.com/gregorbroker/gregor/protocol/security/sasl"
 )
 
 // listenerLogins has the SASL settings of the node's listeners and of its connections to other nodes.

@@ -8,7 +8,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/gregorbroker/gregor/protocol/configs"
-	"github.com/gregorbroker/gregor/protocol/sasl"
+	"github.com/gregorbroker/gregor/protocol/security/sasl"
 )
 
 const plainLoginSuffix = ".plain.sasl.jaas.config"

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/gregorbroker/gregor/controller/image"
-	"github.com/gregorbroker/gregor/protocol/sasl"
+	"github.com/gregorbroker/gregor/protocol/security/sasl"
 )
 
 // scramUsers finds SCRAM users and delegation tokens in the cluster's metadata. It implements

@@ -11,8 +11,8 @@ import (
 	"github.com/gregorbroker/gregor/node/config"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/conn"
-	"github.com/gregorbroker/gregor/protocol/login"
-	"github.com/gregorbroker/gregor/protocol/tlsconfig"
+	"github.com/gregorbroker/gregor/protocol/security/login"
+	"github.com/gregorbroker/gregor/protocol/security/tlsconfig"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/gregorbroker/gregor/broker/liveconfig"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/conn"
-	"github.com/gregorbroker/gregor/protocol/principal"
+	"github.com/gregorbroker/gregor/protocol/security/principal"
 )
 
 // CreateAcls, versions 1 to 3, is forwarded to the controller.

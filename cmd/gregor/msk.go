@@ -3,7 +3,7 @@ package main
 import (
 	"os"
 
-	"github.com/gregorbroker/gregor/protocol/login"
+	"github.com/gregorbroker/gregor/protocol/security/login"
 	"github.com/gregorbroker/gregor/storage/objects/cloud"
 )
 

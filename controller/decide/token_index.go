@@ -2,7 +2,7 @@ package decide
 
 import (
 	"github.com/gregorbroker/gregor/controller/image"
-	"github.com/gregorbroker/gregor/protocol/sasl"
+	"github.com/gregorbroker/gregor/protocol/security/sasl"
 )
 
 // TokenIndex finds delegation tokens by their HMAC, and counts them by requester. It is not part of the image,

@@ -7,7 +7,7 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
-	"github.com/gregorbroker/gregor/protocol/login"
+	"github.com/gregorbroker/gregor/protocol/security/login"
 )
 
 // Unenforced returns a line for each restriction that Apache Kafka would enforce with this configuration, and that the

@@ -12,7 +12,7 @@ import (
 	"github.com/gregorbroker/gregor/controller/records"
 	"github.com/gregorbroker/gregor/node/config"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
-	"github.com/gregorbroker/gregor/protocol/sasl"
+	"github.com/gregorbroker/gregor/protocol/security/sasl"
 )
 
 // mechanisms maps the names of SCRAM mechanisms to their numbers in metadata records.

@@ -13,7 +13,7 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
-	"github.com/gregorbroker/gregor/protocol/tlsconfig"
+	"github.com/gregorbroker/gregor/protocol/security/tlsconfig"
 )
 
 // section has the values below httpServer by their paths, such as ssl.keyStore.filename. A mapping has the value "".

@@ -34,7 +34,7 @@ func keysNamedInCode(t *testing.T) map[string]bool {
 			named[keyOf[m[1]]] = true
 		}
 	}
-	for _, dir := range []string{"tools", "node", "broker", "controller", "storage", "groupcoord", "protocol/tlsconfig", "protocol/login", "protocol/configs/properties"} {
+	for _, dir := range []string{"tools", "node", "broker", "controller", "storage", "groupcoord", "protocol/security/tlsconfig", "protocol/security/login", "protocol/configs/properties"} {
 		err := filepath.WalkDir(filepath.Join("..", "..", dir), func(path string, _ fs.DirEntry, err error) error {
 			if err == nil && strings.HasSuffix(path, ".go") && !strings.HasSuffix(path, "_test.go") {
 				read(path)

@@ -3,8 +3,8 @@ package conn
 import (
 	"net/netip"
 
-	"github.com/gregorbroker/gregor/protocol/principal"
-	"github.com/gregorbroker/gregor/protocol/sasl"
+	"github.com/gregorbroker/gregor/protocol/security/principal"
+	"github.com/gregorbroker/gregor/protocol/security/sasl"
 )
 
 // CertificateLogin is the mechanism of clients that are identified by their certificate.

@@ -7,7 +7,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/gregorbroker/gregor/internal/fair"
-	"github.com/gregorbroker/gregor/protocol/principal"
+	"github.com/gregorbroker/gregor/protocol/security/principal"
 )
 
 // OwnerOf returns the application to which a client belongs.

@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/gregorbroker/gregor/protocol/sasl"
+	"github.com/gregorbroker/gregor/protocol/security/sasl"
 	"github.com/gregorbroker/gregor/protocol/usage"
 )
 

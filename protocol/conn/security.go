@@ -10,9 +10,9 @@ import (
 	"net"
 	"time"
 
-	"github.com/gregorbroker/gregor/protocol/principal"
 	"github.com/gregorbroker/gregor/protocol/refusal"
-	"github.com/gregorbroker/gregor/protocol/sasl"
+	"github.com/gregorbroker/gregor/protocol/security/principal"
+	"github.com/gregorbroker/gregor/protocol/security/sasl"
 )
 
 // Security protects the connections that a listener accepts. It also protects the connections that

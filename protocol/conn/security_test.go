@@ -19,8 +19,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/protocol/principal"
 	"github.com/gregorbroker/gregor/protocol/refusal"
+	"github.com/gregorbroker/gregor/protocol/security/principal"
 )
 
 // testSecurity returns settings for mutual TLS. Both sides use the same certificate, which belongs to

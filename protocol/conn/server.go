@@ -15,8 +15,8 @@ import (
 
 	"github.com/gregorbroker/gregor/internal/sleep"
 	"github.com/gregorbroker/gregor/protocol/invariant"
-	"github.com/gregorbroker/gregor/protocol/ktls"
 	"github.com/gregorbroker/gregor/protocol/refusal"
+	"github.com/gregorbroker/gregor/protocol/security/ktls"
 	"github.com/gregorbroker/gregor/protocol/usage"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/gregorbroker/gregor/internal/fallback"
 	"github.com/gregorbroker/gregor/internal/neterr"
-	"github.com/gregorbroker/gregor/protocol/ktls"
+	"github.com/gregorbroker/gregor/protocol/security/ktls"
 )
 
 // encryptsInProcess reports whether crypto/tls encrypts the replies. It is false without TLS, and after

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/gregorbroker/gregor/protocol/ktls"
+	"github.com/gregorbroker/gregor/protocol/security/ktls"
 )
 
 // recordSize is the largest content of a TLS record, in bytes.

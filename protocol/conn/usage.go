@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/gregorbroker/gregor/protocol/extensions"
-	"github.com/gregorbroker/gregor/protocol/principal"
-	"github.com/gregorbroker/gregor/protocol/sasl"
+	"github.com/gregorbroker/gregor/protocol/security/principal"
+	"github.com/gregorbroker/gregor/protocol/security/sasl"
 	"github.com/gregorbroker/gregor/protocol/usage"
 )
 

@@ -29,7 +29,7 @@ var allowed = []struct {
 	{"storage", []string{"storage", "protocol/ids", "protocol/invariant", "protocol/batch"}, "storage handles batches and offsets, not requests or error codes"},
 	{"controller/image", []string{"controller/records", "protocol/ids", "protocol/invariant"}, "the image is pure metadata"},
 	{"controller/records", []string{"protocol/ids", "protocol/invariant", "protocol/schema/wire"}, "records are bytes and structs"},
-	{"controller/authz", []string{"controller/image", "protocol/ids", "protocol/invariant", "protocol/principal"}, "authz is pure over an image"},
+	{"controller/authz", []string{"controller/image", "protocol/ids", "protocol/invariant", "protocol/security/principal"}, "authz is pure over an image"},
 	{"controller/raft", []string{"protocol/ids", "protocol/invariant"}, "the raft core does no IO and decodes no records"},
 	{"controller/health", []string{"controller/image", "protocol/extensions", "protocol/ids"}, "doctor and the controller judge probes alike"},
 	{"controller/decide", []string{"controller/balance", "controller/health", "controller/rackloss", "controller/image", "controller/records", "controller/authz", "protocol"}, "a decision is a pure function from image and request to records"},
@@ -53,7 +53,7 @@ var allowed = []struct {
 	{"tools/apply", []string{"tools/apply", "tools/admin", "tools/transfer", "tools/human", "controller/authz", "protocol"}, "it is a client, and does not know its commands"},
 	{"tools/chaos", []string{"gregortest", "tools/chaos", "tools/admin", "tools/transfer", "tools/human", "protocol"}, "it sees the cluster only as a test and a client do"},
 	{"tools", []string{".", "tools", "node", "broker", "controller", "groupcoord", "sharegroup", "storage", "protocol"}, "the tools are above the server"},
-	{"cmd", []string{"tools", "protocol/login", "storage/objects/cloud"}, "cmd only assembles the program"},
+	{"cmd", []string{"tools", "protocol/security/login", "storage/objects/cloud"}, "cmd only assembles the program"},
 	{"examples", nil, "readers copy an example into their own module"},
 	{"tests", []string{""}, "tests may import anything"},
 }

@@ -17,7 +17,7 @@ var pure = []string{
 	"tools/apply/spec", "tools/apply/plan", "tools/admin/chart/release.go",
 	"sharegroup/window", "protocol/jobformat", "broker/backlog/spans.go",
 	"broker/tier/missing_records.go", "broker/tier/policy.go",
-	"protocol/sasl", "internal/backoff", "controller/balance", "controller/rackloss", "internal/tokens",
+	"protocol/security/sasl", "internal/backoff", "controller/balance", "controller/rackloss", "internal/tokens",
 	"storage/epochs", "storage/logdir/retired", "storage/partlog/defects", "storage/producers",
 	"broker/replica/core.go", "broker/replica/high_watermark.go", "broker/replica/isr.go", "broker/replica/integrity", "broker/replica/authority",
 	"broker/replica/follower_waits.go", "broker/replica/dropped_followers.go", "broker/replica/delay/window.go",

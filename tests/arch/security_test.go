@@ -13,7 +13,7 @@ func TestSecretsAreComparedInConstantTime(t *testing.T) {
 	variable := map[string]bool{"bytes.Equal": true, "bytes.Compare": true, "slices.Equal": true, "reflect.DeepEqual": true}
 	constant := 0
 	for _, s := range load(t) {
-		if s.test || s.pkg != "protocol/sasl" {
+		if s.test || s.pkg != "protocol/security/sasl" {
 			continue
 		}
 		ast.Inspect(s.file, func(n ast.Node) bool {

@@ -14,7 +14,7 @@ func TestMistakesThatKafkaTolerates(t *testing.T) {
 		b := startBroker(t,
 			"listeners=PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:0,TLS://127.0.0.1:0,LOGIN://127.0.0.1:0",
 			"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,TLS:SSL,LOGIN:SASL_PLAINTEXT,",
-			"ssl.truststore.location=../../protocol/tlsconfig/testdata/stores/ca.p12",
+			"ssl.truststore.location=../../protocol/security/tlsconfig/testdata/stores/ca.p12",
 			"sasl.enabled.mechanisms=PLAIN,scram-sha-256",
 			"listener.name.login.plain.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required user_a=x;",
 			"config.providers=env", "config.providers.env.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider",

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/gregorbroker/gregor/protocol/configs"
-	"github.com/gregorbroker/gregor/protocol/tlsconfig"
+	"github.com/gregorbroker/gregor/protocol/security/tlsconfig"
 	"github.com/gregorbroker/gregor/tests/rig"
 	"github.com/gregorbroker/gregor/tests/rig/certs"
 )

@@ -18,7 +18,7 @@ import (
 func TestRareKeyStores(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
 		racetest.Skip(t, "the keys of ten stores take long to derive")
-		dir, err := filepath.Abs("../../protocol/tlsconfig/testdata/stores")
+		dir, err := filepath.Abs("../../protocol/security/tlsconfig/testdata/stores")
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -16,7 +16,7 @@ import (
 
 	"github.com/gregorbroker/gregor/node/faultdisk"
 	"github.com/gregorbroker/gregor/protocol/conn"
-	"github.com/gregorbroker/gregor/protocol/login"
+	"github.com/gregorbroker/gregor/protocol/security/login"
 	"github.com/gregorbroker/gregor/protocol/usage"
 	"github.com/gregorbroker/gregor/tests/rig"
 	"github.com/gregorbroker/gregor/tests/rig/careless"

@@ -17,7 +17,7 @@ import (
 
 	"github.com/gregorbroker/gregor/gregortest"
 	"github.com/gregorbroker/gregor/protocol/conn"
-	"github.com/gregorbroker/gregor/protocol/login"
+	"github.com/gregorbroker/gregor/protocol/security/login"
 	"github.com/gregorbroker/gregor/tools/admin/dial"
 	"github.com/gregorbroker/gregor/tools/console"
 )

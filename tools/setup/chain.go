@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gregorbroker/gregor/protocol/tlsconfig"
+	"github.com/gregorbroker/gregor/protocol/security/tlsconfig"
 )
 
 // trustPath leads from a node's certificate to a trusted authority.

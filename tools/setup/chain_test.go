@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gregorbroker/gregor/protocol/tlsconfig"
+	"github.com/gregorbroker/gregor/protocol/security/tlsconfig"
 )
 
 func (s site) issue(signer *keyStore, name string, validity time.Duration) *keyStore {

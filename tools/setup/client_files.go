@@ -3,7 +3,7 @@ package setup
 import (
 	"fmt"
 
-	"github.com/gregorbroker/gregor/protocol/sasl"
+	"github.com/gregorbroker/gregor/protocol/security/sasl"
 )
 
 const (

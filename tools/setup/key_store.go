@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/gregorbroker/gregor/internal/textfile"
-	"github.com/gregorbroker/gregor/protocol/tlsconfig"
+	"github.com/gregorbroker/gregor/protocol/security/tlsconfig"
 )
 
 // keyStore is the content of PEM files.

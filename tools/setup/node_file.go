@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/gregorbroker/gregor/protocol/configs"
-	"github.com/gregorbroker/gregor/protocol/sasl"
+	"github.com/gregorbroker/gregor/protocol/security/sasl"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/gregorbroker/gregor/protocol/extensions"
-	"github.com/gregorbroker/gregor/protocol/tlsconfig"
+	"github.com/gregorbroker/gregor/protocol/security/tlsconfig"
 )
 
 // authorityChange is the state of the authority's rotation.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/configs/properties"
 	"github.com/gregorbroker/gregor/protocol/extensions"
-	"github.com/gregorbroker/gregor/protocol/sasl"
+	"github.com/gregorbroker/gregor/protocol/security/sasl"
 )
 
 // nodeListeners are the listeners by which nodes connect to each other, as keys name them.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"net/http"
 
-	"github.com/gregorbroker/gregor/protocol/principal"
+	"github.com/gregorbroker/gregor/protocol/security/principal"
 	"github.com/gregorbroker/gregor/protocol/serde/subjects"
 )
 

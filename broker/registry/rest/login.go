@@ -13,8 +13,8 @@ import (
 
 	"github.com/gregorbroker/gregor/controller/authz"
 	"github.com/gregorbroker/gregor/protocol/conn"
-	"github.com/gregorbroker/gregor/protocol/principal"
-	"github.com/gregorbroker/gregor/protocol/sasl"
+	"github.com/gregorbroker/gregor/protocol/security/principal"
+	"github.com/gregorbroker/gregor/protocol/security/sasl"
 	"github.com/gregorbroker/gregor/protocol/serde/subjects"
 )
 

@@ -126,16 +126,16 @@ var knownFaults = []knownFault{
 			New:  "!MUTANT && !b.DirectoryOnline(dir) && "}}},
 	{"a certificate of an unknown authority deadlocks the reload",
 		staged{6, plain + "partitions=1,log-dirs=1", "records,probes", "certificate"}, `certificate: after the repair: hang: .*(the probe of broker|signed by unknown authority)`,
-		[]mutant.Edit{{File: "protocol/tlsconfig/handshake.go",
+		[]mutant.Edit{{File: "protocol/security/tlsconfig/handshake.go",
 			Old: "func (p *pipeEnd) Read(b []byte) (int, error) {\n",
 			New: "func (p *pipeEnd) Read(b []byte) (int, error) {\n if MUTANT {\n return p.Conn.Read(b)\n}\n"}, {
-			File: "protocol/tlsconfig/handshake.go",
+			File: "protocol/security/tlsconfig/handshake.go",
 			Old:  "	p.out <- bytes.Clone(b)\n",
 			New:  "	if MUTANT {\n return p.Conn.Write(b)\n}\n p.out <- bytes.Clone(b)\n"}, {
-			File: "protocol/tlsconfig/handshake.go",
+			File: "protocol/security/tlsconfig/handshake.go",
 			Old:  "close(a.out)\n",
 			New:  "close(a.out)\n if MUTANT {\n a.Close()\n}\n"}, {
-			File: "protocol/tlsconfig/handshake.go",
+			File: "protocol/security/tlsconfig/handshake.go",
 			Old:  "close(b.out)\n",
 			New:  "close(b.out)\n if MUTANT {\n b.Close()\n}\n"}}},
 	{"one wrong clock deletes fresh records",

@@ -10,7 +10,7 @@ import (
 	"github.com/jcmturner/gokrb5/v8/config"
 	"github.com/jcmturner/gokrb5/v8/keytab"
 
-	"github.com/gregorbroker/gregor/protocol/kerberos"
+	"github.com/gregorbroker/gregor/protocol/security/kerberos"
 )
 
 func ticketsOf(t *testing.T, k *KDC, principal, keytab string) *kerberos.Tickets {

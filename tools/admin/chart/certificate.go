@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/gregorbroker/gregor/protocol/tlsconfig"
+	"github.com/gregorbroker/gregor/protocol/security/tlsconfig"
 	"github.com/gregorbroker/gregor/tools/human"
 )
 

@@ -18,7 +18,7 @@ import (
 
 	"github.com/gregorbroker/gregor/internal/neterr"
 	"github.com/gregorbroker/gregor/protocol/conn"
-	"github.com/gregorbroker/gregor/protocol/login"
+	"github.com/gregorbroker/gregor/protocol/security/login"
 	"github.com/gregorbroker/gregor/tools/admin"
 )
 

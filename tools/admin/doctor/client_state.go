@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/gregorbroker/gregor/internal/fair"
-	"github.com/gregorbroker/gregor/protocol/principal"
+	"github.com/gregorbroker/gregor/protocol/security/principal"
 	"github.com/gregorbroker/gregor/protocol/usage"
 	"github.com/gregorbroker/gregor/tools/human"
 )

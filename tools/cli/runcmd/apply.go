@@ -13,7 +13,7 @@ import (
 	"github.com/gregorbroker/gregor/node/cluster"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/conn"
-	"github.com/gregorbroker/gregor/protocol/sasl"
+	"github.com/gregorbroker/gregor/protocol/security/sasl"
 	"github.com/gregorbroker/gregor/tools/admin/dial"
 	"github.com/gregorbroker/gregor/tools/apply"
 	"github.com/gregorbroker/gregor/tools/apply/spec"
