@@ -4,7 +4,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/gregorbroker/gregor/protocol/clienttimes"
+	"github.com/gregorbroker/gregor/protocol/configs/clienttimes"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

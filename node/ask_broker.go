@@ -9,7 +9,7 @@ import (
 
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/protocol/conn"
-	"github.com/gregorbroker/gregor/protocol/failure"
+	"github.com/gregorbroker/gregor/protocol/conn/failure"
 )
 
 // askBroker sends one request of the controller to a broker's inter-broker listener.

@@ -6,7 +6,7 @@ import (
 	"github.com/gregorbroker/gregor/node/monitor"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/conn"
-	"github.com/gregorbroker/gregor/protocol/refusal"
+	"github.com/gregorbroker/gregor/protocol/conn/refusal"
 )
 
 // newHTTPServer returns the function that opens the HTTP port, if there is one. The port opens before the client ports and closes

@@ -12,8 +12,8 @@ import (
 
 	"github.com/gregorbroker/gregor/internal/sleep"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
+	"github.com/gregorbroker/gregor/protocol/conn/failure"
 	"github.com/gregorbroker/gregor/protocol/extensions"
-	"github.com/gregorbroker/gregor/protocol/failure"
 )
 
 // InSync is the one definition of "safe to stop the next node": that is safe when InSync returns nil on all nodes.

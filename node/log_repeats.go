@@ -8,7 +8,7 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 
-	"github.com/gregorbroker/gregor/protocol/usage"
+	"github.com/gregorbroker/gregor/protocol/conn/usage"
 )
 
 // Limits for the lines of one minute. A subject is one group or transactional id, and these are the two kinds.

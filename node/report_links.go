@@ -20,8 +20,8 @@ import (
 	"github.com/gregorbroker/gregor/internal/parallel"
 	"github.com/gregorbroker/gregor/node/config"
 	"github.com/gregorbroker/gregor/protocol/conn"
+	"github.com/gregorbroker/gregor/protocol/conn/failure"
 	"github.com/gregorbroker/gregor/protocol/extensions"
-	"github.com/gregorbroker/gregor/protocol/failure"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 

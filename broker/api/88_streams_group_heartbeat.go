@@ -6,9 +6,9 @@ import (
 	"strings"
 
 	"github.com/gregorbroker/gregor/broker/forward"
+	"github.com/gregorbroker/gregor/internal/distinct"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/conn"
-	"github.com/gregorbroker/gregor/protocol/distinct"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -14,10 +14,10 @@ import (
 	"github.com/gregorbroker/gregor/broker/forward"
 	"github.com/gregorbroker/gregor/broker/liveconfig"
 	"github.com/gregorbroker/gregor/controller/image"
+	"github.com/gregorbroker/gregor/internal/distinct"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/loglevels"
 	"github.com/gregorbroker/gregor/protocol/conn"
-	"github.com/gregorbroker/gregor/protocol/distinct"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 

@@ -13,9 +13,9 @@ import (
 	"github.com/gregorbroker/gregor/broker/replica"
 	"github.com/gregorbroker/gregor/protocol/apikey"
 	"github.com/gregorbroker/gregor/protocol/conn"
+	"github.com/gregorbroker/gregor/protocol/conn/refusal"
 	"github.com/gregorbroker/gregor/protocol/frame"
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/gregorbroker/gregor/protocol/refusal"
 	"github.com/gregorbroker/gregor/protocol/schema/wire"
 	"github.com/gregorbroker/gregor/storage/partlog"
 )

@@ -3,7 +3,7 @@ package api
 import (
 	"slices"
 
-	"github.com/gregorbroker/gregor/protocol/distinct"
+	"github.com/gregorbroker/gregor/internal/distinct"
 	"github.com/gregorbroker/gregor/protocol/frame"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"

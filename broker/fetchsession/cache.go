@@ -31,8 +31,8 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/gregorbroker/gregor/internal/distinct"
 	"github.com/gregorbroker/gregor/internal/fair"
-	"github.com/gregorbroker/gregor/protocol/distinct"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 )
 

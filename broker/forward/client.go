@@ -15,8 +15,8 @@ import (
 
 	"github.com/gregorbroker/gregor/internal/backoff"
 	"github.com/gregorbroker/gregor/protocol/conn"
+	"github.com/gregorbroker/gregor/protocol/conn/failure"
 	"github.com/gregorbroker/gregor/protocol/extensions"
-	"github.com/gregorbroker/gregor/protocol/failure"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 

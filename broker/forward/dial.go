@@ -8,7 +8,7 @@ import (
 	"github.com/gregorbroker/gregor/internal/chans"
 	"github.com/gregorbroker/gregor/internal/sleep"
 	"github.com/gregorbroker/gregor/protocol/conn"
-	"github.com/gregorbroker/gregor/protocol/failure"
+	"github.com/gregorbroker/gregor/protocol/conn/failure"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 

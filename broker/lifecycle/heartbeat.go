@@ -13,8 +13,8 @@ import (
 
 	"github.com/gregorbroker/gregor/broker/replica/authority"
 	"github.com/gregorbroker/gregor/internal/backoff"
+	"github.com/gregorbroker/gregor/protocol/conn/failure"
 	"github.com/gregorbroker/gregor/protocol/extensions"
-	"github.com/gregorbroker/gregor/protocol/failure"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/gregorbroker/gregor/internal/backoff"
-	"github.com/gregorbroker/gregor/protocol/failure"
+	"github.com/gregorbroker/gregor/protocol/conn/failure"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"

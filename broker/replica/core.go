@@ -5,8 +5,8 @@ import (
 
 	"github.com/gregorbroker/gregor/broker/replica/delay"
 	"github.com/gregorbroker/gregor/controller/image"
+	"github.com/gregorbroker/gregor/internal/invariant"
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/gregorbroker/gregor/protocol/invariant"
 )
 
 // role contains the leader and the leader epoch of a partition, as this broker knows them. It is

@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"github.com/gregorbroker/gregor/controller/decide"
+	"github.com/gregorbroker/gregor/internal/invariant"
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/gregorbroker/gregor/protocol/invariant"
 )
 
 // TestViolationIsNotSwallowed: a panic that reports a broken invariant ends the process. Any other

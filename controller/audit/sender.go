@@ -18,8 +18,8 @@ import (
 
 	"github.com/gregorbroker/gregor/internal/backoff"
 	"github.com/gregorbroker/gregor/internal/sleep"
+	"github.com/gregorbroker/gregor/protocol/conn/failure"
 	"github.com/gregorbroker/gregor/protocol/extensions"
-	"github.com/gregorbroker/gregor/protocol/failure"
 )
 
 // sender copies the lines of the audit log to gregor.audit.log.topic, in their order and with one

@@ -3,8 +3,8 @@ package raft
 import (
 	"slices"
 
+	"github.com/gregorbroker/gregor/internal/invariant"
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/gregorbroker/gregor/protocol/invariant"
 )
 
 // candidate is the role of a node that has increased the epoch and voted for itself. It asks the other

@@ -3,8 +3,8 @@ package raft
 import (
 	"slices"
 
+	"github.com/gregorbroker/gregor/internal/invariant"
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/gregorbroker/gregor/protocol/invariant"
 )
 
 // votes counts the votes of one election or pre-vote. It counts only nodes that were voters when the

@@ -1,8 +1,8 @@
 package raft
 
 import (
+	"github.com/gregorbroker/gregor/internal/invariant"
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/gregorbroker/gregor/protocol/invariant"
 )
 
 // updatePeriods is the number of fetch timeouts between two checks of the voter set. If the voter set

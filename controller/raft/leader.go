@@ -3,8 +3,8 @@ package raft
 import (
 	"slices"
 
+	"github.com/gregorbroker/gregor/internal/invariant"
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/gregorbroker/gregor/protocol/invariant"
 )
 
 // leader appends records, answers fetches and moves the high watermark.

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"sort"
 
+	"github.com/gregorbroker/gregor/internal/invariant"
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/gregorbroker/gregor/protocol/invariant"
 )
 
 // Entry is one record batch of the log.

@@ -3,8 +3,8 @@ package raft
 import (
 	"slices"
 
+	"github.com/gregorbroker/gregor/internal/invariant"
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/gregorbroker/gregor/protocol/invariant"
 )
 
 // peer is the state of the requests to another node. At most one request is outstanding. When this

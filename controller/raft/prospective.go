@@ -1,8 +1,8 @@
 package raft
 
 import (
+	"github.com/gregorbroker/gregor/internal/invariant"
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/gregorbroker/gregor/protocol/invariant"
 )
 
 // prospective is the role of a node that asks the voters whether they would vote for it, without

@@ -1,8 +1,8 @@
 package raft
 
 import (
+	"github.com/gregorbroker/gregor/internal/invariant"
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/gregorbroker/gregor/protocol/invariant"
 )
 
 // Role is a node's role in its epoch. The package comment describes all roles.

@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"github.com/gregorbroker/gregor/controller/raft"
+	"github.com/gregorbroker/gregor/internal/invariant"
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/gregorbroker/gregor/protocol/invariant"
 	"github.com/gregorbroker/gregor/storage/partlog"
 )
 

@@ -1,7 +1,7 @@
 package classic
 
 import (
-	"github.com/gregorbroker/gregor/protocol/clienttimes"
+	"github.com/gregorbroker/gregor/protocol/configs/clienttimes"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

@@ -6,7 +6,7 @@ import (
 
 	"github.com/gregorbroker/gregor/groupcoord/modern"
 	"github.com/gregorbroker/gregor/groupcoord/records"
-	"github.com/gregorbroker/gregor/protocol/clienttimes"
+	"github.com/gregorbroker/gregor/protocol/configs/clienttimes"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

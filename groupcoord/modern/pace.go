@@ -1,6 +1,6 @@
 package modern
 
-import "github.com/gregorbroker/gregor/protocol/clienttimes"
+import "github.com/gregorbroker/gregor/protocol/configs/clienttimes"
 
 // A paced client, such as Apache Kafka's Java client, counts the heartbeat interval from the sending of a
 // heartbeat. If the interval ends before the answer has arrived, its threads spin. An answer with another

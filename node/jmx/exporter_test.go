@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gregorbroker/gregor/internal/javaregexp"
 	"github.com/gregorbroker/gregor/protocol/configs"
-	"github.com/gregorbroker/gregor/protocol/javaregexp"
 )
 
 func environment(pairs ...string) configs.Environment {

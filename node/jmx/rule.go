@@ -8,7 +8,7 @@ import (
 	"strings"
 	"unique"
 
-	"github.com/gregorbroker/gregor/protocol/javaregexp"
+	"github.com/gregorbroker/gregor/internal/javaregexp"
 )
 
 // separator joins the texts of a rule to one replacement, so that one match expands them all. No bean contains it.

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/gregorbroker/gregor/internal/fair"
+	"github.com/gregorbroker/gregor/internal/invariant"
 	"github.com/gregorbroker/gregor/protocol/apikey"
 	"github.com/gregorbroker/gregor/protocol/frame"
-	"github.com/gregorbroker/gregor/protocol/invariant"
 	"github.com/gregorbroker/gregor/protocol/security/principal"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

@@ -12,10 +12,10 @@ import (
 
 	"github.com/gregorbroker/gregor/internal/fair"
 	"github.com/gregorbroker/gregor/protocol/apikey"
+	"github.com/gregorbroker/gregor/protocol/conn/refusal"
+	"github.com/gregorbroker/gregor/protocol/conn/usage"
 	"github.com/gregorbroker/gregor/protocol/frame"
-	"github.com/gregorbroker/gregor/protocol/refusal"
 	"github.com/gregorbroker/gregor/protocol/security/principal"
-	"github.com/gregorbroker/gregor/protocol/usage"
 )
 
 // Limits of a connection's queue. When one of these limits is reached, the reader stops reading

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gregorbroker/gregor/protocol/refusal"
+	"github.com/gregorbroker/gregor/protocol/conn/refusal"
 )
 
 // Limits restrict the number of connections of a Server. Connections within the process are not

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/gregorbroker/gregor/protocol/apikey"
-	"github.com/gregorbroker/gregor/protocol/refusal"
+	"github.com/gregorbroker/gregor/protocol/conn/refusal"
 )
 
 // serveTwo opens the listeners CLIENTS and BROKERS, and returns a function that connects to one of them.

@@ -9,8 +9,8 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/gregorbroker/gregor/protocol/apikey"
+	"github.com/gregorbroker/gregor/protocol/conn/refusal"
 	"github.com/gregorbroker/gregor/protocol/frame"
-	"github.com/gregorbroker/gregor/protocol/refusal"
 )
 
 // ErrNotServed means that a listener does not serve a request key or version. The handler then closes

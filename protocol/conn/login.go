@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/protocol/apikey"
+	"github.com/gregorbroker/gregor/protocol/conn/refusal"
 	"github.com/gregorbroker/gregor/protocol/frame"
-	"github.com/gregorbroker/gregor/protocol/refusal"
 	"github.com/gregorbroker/gregor/protocol/security/sasl"
 )
 

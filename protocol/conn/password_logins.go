@@ -4,8 +4,8 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/gregorbroker/gregor/protocol/conn/usage"
 	"github.com/gregorbroker/gregor/protocol/security/sasl"
-	"github.com/gregorbroker/gregor/protocol/usage"
 )
 
 // PasswordLogin is a client that has logged in with a stored password.

@@ -13,8 +13,8 @@ import (
 
 	"github.com/gregorbroker/gregor/internal/neterr"
 	"github.com/gregorbroker/gregor/protocol/apikey"
+	"github.com/gregorbroker/gregor/protocol/conn/refusal"
 	"github.com/gregorbroker/gregor/protocol/frame"
-	"github.com/gregorbroker/gregor/protocol/refusal"
 )
 
 // Sizes of read buffers. The buffer of an idle connection has peekSmall bytes. It grows to peekLarge

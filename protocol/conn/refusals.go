@@ -11,11 +11,11 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 
+	"github.com/gregorbroker/gregor/protocol/conn/refusal"
+	"github.com/gregorbroker/gregor/protocol/conn/usage"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/frame"
-	"github.com/gregorbroker/gregor/protocol/refusal"
 	"github.com/gregorbroker/gregor/protocol/security/principal"
-	"github.com/gregorbroker/gregor/protocol/usage"
 )
 
 // Refusals returns the record of the clients that the server has refused or disconnected.

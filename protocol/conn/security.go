@@ -10,7 +10,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/gregorbroker/gregor/protocol/refusal"
+	"github.com/gregorbroker/gregor/protocol/conn/refusal"
 	"github.com/gregorbroker/gregor/protocol/security/principal"
 	"github.com/gregorbroker/gregor/protocol/security/sasl"
 )

@@ -19,7 +19,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/protocol/refusal"
+	"github.com/gregorbroker/gregor/protocol/conn/refusal"
 	"github.com/gregorbroker/gregor/protocol/security/principal"
 )
 

@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"unsafe"
 
-	"github.com/gregorbroker/gregor/protocol/netpoll"
+	"github.com/gregorbroker/gregor/internal/netpoll"
 	"golang.org/x/sys/unix"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/gregorbroker/gregor/protocol/netpoll"
+	"github.com/gregorbroker/gregor/internal/netpoll"
 )
 
 // netpoll.HandOff starts a goroutine.

@@ -13,11 +13,11 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/gregorbroker/gregor/internal/invariant"
 	"github.com/gregorbroker/gregor/internal/sleep"
-	"github.com/gregorbroker/gregor/protocol/invariant"
-	"github.com/gregorbroker/gregor/protocol/refusal"
+	"github.com/gregorbroker/gregor/protocol/conn/refusal"
+	"github.com/gregorbroker/gregor/protocol/conn/usage"
 	"github.com/gregorbroker/gregor/protocol/security/ktls"
-	"github.com/gregorbroker/gregor/protocol/usage"
 )
 
 // ErrServerClosed is the error that Serve returns after Shutdown or Close.

@@ -4,10 +4,10 @@ import (
 	"net"
 	"time"
 
+	"github.com/gregorbroker/gregor/protocol/conn/usage"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/security/principal"
 	"github.com/gregorbroker/gregor/protocol/security/sasl"
-	"github.com/gregorbroker/gregor/protocol/usage"
 )
 
 // Usage returns what the clients have done recently, on the listeners that have quotas.

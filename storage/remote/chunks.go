@@ -8,7 +8,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/gregorbroker/gregor/internal/bubble"
-	"github.com/gregorbroker/gregor/protocol/invariant"
+	"github.com/gregorbroker/gregor/internal/invariant"
 	"github.com/gregorbroker/gregor/storage/objects"
 )
 

@@ -5,7 +5,7 @@ import (
 	"io"
 	"os"
 
-	"github.com/gregorbroker/gregor/protocol/netpoll"
+	"github.com/gregorbroker/gregor/internal/netpoll"
 )
 
 // OS is the operating system's file system.

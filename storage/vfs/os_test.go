@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gregorbroker/gregor/protocol/netpoll"
+	"github.com/gregorbroker/gregor/internal/netpoll"
 )
 
 func goroutinesCreated() uint64 {

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/gregorbroker/gregor/internal/fallback"
-	"github.com/gregorbroker/gregor/protocol/netpoll"
+	"github.com/gregorbroker/gregor/internal/netpoll"
 )
 
 type osVolume struct {

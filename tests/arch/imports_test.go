@@ -21,16 +21,15 @@ var allowed = []struct {
 	{"controller/rackloss", []string{"protocol/ids"}, "the commands and the controller judge racks alike"},
 	{"protocol/extensions", []string{"protocol/ids"}, "payloads are values and bytes"},
 	{"protocol/ids", nil, "identifiers have no logic"},
-	{"protocol/invariant", nil, "invariants import nothing"},
 	{"protocol", []string{"protocol"}, "protocol is bytes on a connection, without topics and disks"},
-	{"storage/vfs", []string{"protocol/invariant", "protocol/netpoll"}, "the file system does not depend on logs"},
+	{"storage/vfs", []string{}, "the file system does not depend on logs"},
 	{"storage/remote/catalog", []string{"storage/epochs", "protocol/ids", "protocol/batch", "protocol/schema/wire"}, "the catalog is pure, and encodes the records of its topic"},
 	{"storage/remote/remoteconfig", []string{"storage/remote", "protocol/configs"}, "it only translates properties"},
-	{"storage", []string{"storage", "protocol/ids", "protocol/invariant", "protocol/batch"}, "storage handles batches and offsets, not requests or error codes"},
-	{"controller/image", []string{"controller/records", "protocol/ids", "protocol/invariant"}, "the image is pure metadata"},
-	{"controller/records", []string{"protocol/ids", "protocol/invariant", "protocol/schema/wire"}, "records are bytes and structs"},
-	{"controller/authz", []string{"controller/image", "protocol/ids", "protocol/invariant", "protocol/security/principal"}, "authz is pure over an image"},
-	{"controller/raft", []string{"protocol/ids", "protocol/invariant"}, "the raft core does no IO and decodes no records"},
+	{"storage", []string{"storage", "protocol/ids", "protocol/batch"}, "storage handles batches and offsets, not requests or error codes"},
+	{"controller/image", []string{"controller/records", "protocol/ids"}, "the image is pure metadata"},
+	{"controller/records", []string{"protocol/ids", "protocol/schema/wire"}, "records are bytes and structs"},
+	{"controller/authz", []string{"controller/image", "protocol/ids", "protocol/security/principal"}, "authz is pure over an image"},
+	{"controller/raft", []string{"protocol/ids"}, "the raft core does no IO and decodes no records"},
 	{"controller/health", []string{"controller/image", "protocol/extensions", "protocol/ids"}, "doctor and the controller judge probes alike"},
 	{"controller/decide", []string{"controller/balance", "controller/health", "controller/rackloss", "controller/image", "controller/records", "controller/authz", "protocol"}, "a decision is a pure function from image and request to records"},
 	{"controller", []string{"controller", "storage", "protocol"}, "controller → storage → protocol"},
@@ -39,16 +38,14 @@ var allowed = []struct {
 	{"sharegroup", []string{"sharegroup", "groupcoord", "protocol"}, "sharegroup → groupcoord → protocol"},
 	{"node", []string{"node", "broker", "controller", "groupcoord", "sharegroup", "storage", "protocol"}, "a node connects a broker and a controller"},
 	{"broker", []string{"broker", "sharegroup", "groupcoord", "storage", "controller/image", "controller/authz", "controller/records", "protocol"}, "broker uses the controller's image only"},
-	{"internal/fair", []string{}, "it is a leaf"},
-	{"internal/machine", []string{}, "it is a leaf"},
-	{"internal", nil, "internal has only leaves"},
+	{"internal", []string{}, "internal has only leaves"},
 	{"gregortest", []string{"node"}, "gregortest has only the signatures of a cluster"},
 	{".", []string{"gregortest", "node", "broker", "controller", "storage", "protocol"}, "the root package starts nodes"},
 	{"tools/human", []string{}, "it only formats and parses texts"},
 	{"tools/admin/doctor", []string{"tools/admin", "tools/transfer/mirror", "tools/human", "controller", "storage", "protocol"}, "checks do not know their faces"},
 	{"tools/admin", []string{"tools/admin", "tools/human", "controller", "storage", "protocol"}, "operations do not know their faces"},
 	{"tools/console", []string{"tools/console", "tools/admin", "tools/transfer/mirror", "tools/cli", "tools/human", "controller/audit", "controller/balance", "protocol"}, "the console is a client, because a call of the server would bypass the authorizer"},
-	{"tools/transfer/archive", []string{"storage", "protocol/ids", "protocol/invariant", "protocol/batch"}, "the format of a backup handles batches and offsets, not requests"},
+	{"tools/transfer/archive", []string{"storage", "protocol/ids", "protocol/batch"}, "the format of a backup handles batches and offsets, not requests"},
 	{"tools/transfer", []string{"tools/transfer", "tools/admin", "tools/human", "controller", "storage", "protocol"}, "engines do not know their commands"},
 	{"tools/apply", []string{"tools/apply", "tools/admin", "tools/transfer", "tools/human", "controller/authz", "protocol"}, "it is a client, and does not know its commands"},
 	{"tools/chaos", []string{"gregortest", "tools/chaos", "tools/admin", "tools/transfer", "tools/human", "protocol"}, "it sees the cluster only as a test and a client do"},
@@ -59,8 +56,7 @@ var allowed = []struct {
 }
 
 // leaves are packages that import only other leaves and protocol/ids. A package may import them, unless it may import nothing.
-var leaves = []string{"protocol/extensions", "internal/backoff", "internal/bubble", "internal/chans", "internal/fair", "internal/fallback", "internal/tokens", "internal/lazyregexp", "internal/machine", "internal/neterr", "internal/parallel", "internal/semaphore", "internal/sleep", "internal/sortedmap", "internal/spare", "internal/textfile",
-	"internal/workstate"}
+var leaves = []string{"protocol/extensions", "internal"}
 
 func TestImportsFollowTheArrows(t *testing.T) {
 	for _, s := range load(t) {
@@ -96,8 +92,8 @@ func TestImportsFollowTheArrows(t *testing.T) {
 }
 
 func mayImport(may []string, dep string) bool {
-	if may != nil && slices.Contains(leaves, dep) {
-		return true
+	if may != nil {
+		may = slices.Concat(may, leaves)
 	}
 	for _, m := range may {
 		if m == "" || under(dep, m) {

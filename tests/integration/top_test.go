@@ -16,8 +16,8 @@ import (
 
 	"github.com/gregorbroker/gregor/node/faultdisk"
 	"github.com/gregorbroker/gregor/protocol/conn"
+	"github.com/gregorbroker/gregor/protocol/conn/usage"
 	"github.com/gregorbroker/gregor/protocol/security/login"
-	"github.com/gregorbroker/gregor/protocol/usage"
 	"github.com/gregorbroker/gregor/tests/rig"
 	"github.com/gregorbroker/gregor/tests/rig/careless"
 	"github.com/gregorbroker/gregor/tools/admin/dial"

@@ -11,13 +11,13 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 
+	"github.com/gregorbroker/gregor/internal/invariant"
 	server "github.com/gregorbroker/gregor/node"
 	"github.com/gregorbroker/gregor/node/config"
 	"github.com/gregorbroker/gregor/node/format"
 	"github.com/gregorbroker/gregor/node/inprocess"
 	"github.com/gregorbroker/gregor/protocol/configs/properties"
 	"github.com/gregorbroker/gregor/protocol/conn"
-	"github.com/gregorbroker/gregor/protocol/invariant"
 )
 
 // simulatedCommands read the arguments of a command, and return its work. They know only the flags that tests of the server

@@ -1,6 +1,6 @@
 package setup
 
-import "github.com/gregorbroker/gregor/protocol/clienttimes"
+import "github.com/gregorbroker/gregor/protocol/configs/clienttimes"
 
 // A dead machine closes no connection, so a client finds the new leader only after a timeout of its own.
 

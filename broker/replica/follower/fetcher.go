@@ -13,7 +13,7 @@ import (
 	"github.com/gregorbroker/gregor/broker/replica"
 	"github.com/gregorbroker/gregor/internal/backoff"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
-	"github.com/gregorbroker/gregor/protocol/failure"
+	"github.com/gregorbroker/gregor/protocol/conn/failure"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -13,11 +13,11 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/gregorbroker/gregor/internal/javaregexp"
 	"github.com/gregorbroker/gregor/internal/lazyregexp"
 	"github.com/gregorbroker/gregor/internal/textfile"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
-	"github.com/gregorbroker/gregor/protocol/javaregexp"
 )
 
 // provider returns the value of a key from another source than the configuration itself (KIP-297). The

@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/gregorbroker/gregor/internal/javaregexp"
 	"github.com/gregorbroker/gregor/internal/lazyregexp"
-	"github.com/gregorbroker/gregor/protocol/javaregexp"
 )
 
 // Rules turn principals into user names. The first rule that applies counts.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/jcmturner/gokrb5/v8/types"
 
-	"github.com/gregorbroker/gregor/protocol/bytereader"
+	"github.com/gregorbroker/gregor/internal/bytereader"
 )
 
 // Limits of a principal's name in a ticket cache. Real names are far below them.

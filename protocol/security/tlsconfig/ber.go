@@ -4,7 +4,7 @@ import (
 	"math/bits"
 	"slices"
 
-	"github.com/gregorbroker/gregor/protocol/bytereader"
+	"github.com/gregorbroker/gregor/internal/bytereader"
 )
 
 // This file converts the encoding BER, which BouncyCastle and NSS use for PKCS12 stores, for encoding/asn1.

@@ -10,7 +10,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/gregorbroker/gregor/protocol/bytereader"
+	"github.com/gregorbroker/gregor/internal/bytereader"
 )
 
 // This file reads JCEKS stores. This format is JKS with another encryption of the keys, which the library

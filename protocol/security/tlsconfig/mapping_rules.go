@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/gregorbroker/gregor/internal/javaregexp"
 	"github.com/gregorbroker/gregor/internal/lazyregexp"
-	"github.com/gregorbroker/gregor/protocol/javaregexp"
 )
 
 // mappingRule is one rule of ssl.principal.mapping.rules (KIP-371). The zero value is DEFAULT, which returns the whole

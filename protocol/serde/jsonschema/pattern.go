@@ -11,8 +11,8 @@ import (
 	"unicode"
 	"unicode/utf16"
 
+	"github.com/gregorbroker/gregor/internal/javaregexp"
 	"github.com/gregorbroker/gregor/internal/lazyregexp"
-	"github.com/gregorbroker/gregor/protocol/javaregexp"
 )
 
 const (

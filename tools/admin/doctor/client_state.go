@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"github.com/gregorbroker/gregor/internal/fair"
+	"github.com/gregorbroker/gregor/protocol/conn/usage"
 	"github.com/gregorbroker/gregor/protocol/security/principal"
-	"github.com/gregorbroker/gregor/protocol/usage"
 	"github.com/gregorbroker/gregor/tools/human"
 )
 

@@ -12,9 +12,9 @@ import (
 	"github.com/gregorbroker/gregor/internal/fair"
 	"github.com/gregorbroker/gregor/internal/lazyregexp"
 	"github.com/gregorbroker/gregor/internal/parallel"
+	"github.com/gregorbroker/gregor/protocol/conn/usage"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/gregorbroker/gregor/protocol/usage"
 	"github.com/gregorbroker/gregor/tools/admin/top"
 )
 

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/gregorbroker/gregor/internal/fair"
+	"github.com/gregorbroker/gregor/protocol/conn/usage"
 	"github.com/gregorbroker/gregor/protocol/extensions"
-	"github.com/gregorbroker/gregor/protocol/usage"
 	"github.com/gregorbroker/gregor/tools/human"
 )
 

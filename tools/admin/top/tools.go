@@ -3,8 +3,8 @@ package top
 import (
 	"slices"
 
+	"github.com/gregorbroker/gregor/protocol/conn/usage"
 	"github.com/gregorbroker/gregor/protocol/extensions"
-	"github.com/gregorbroker/gregor/protocol/usage"
 )
 
 // toolClientIDs identify the commands and the console. Backups and mirrors are workloads, so they are always listed.

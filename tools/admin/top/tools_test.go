@@ -3,8 +3,8 @@ package top
 import (
 	"testing"
 
+	"github.com/gregorbroker/gregor/protocol/conn/usage"
 	"github.com/gregorbroker/gregor/protocol/extensions"
-	"github.com/gregorbroker/gregor/protocol/usage"
 )
 
 func TestOnlyQuietToolsAreHidden(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gregorbroker/gregor/protocol/usage"
+	"github.com/gregorbroker/gregor/protocol/conn/usage"
 	"github.com/gregorbroker/gregor/tools/admin"
 	"github.com/gregorbroker/gregor/tools/admin/quota"
 	"github.com/gregorbroker/gregor/tools/admin/top"

@@ -3,8 +3,8 @@ package quorum
 import (
 	"github.com/gregorbroker/gregor/controller/raft"
 	"github.com/gregorbroker/gregor/controller/raftio"
+	"github.com/gregorbroker/gregor/internal/invariant"
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/gregorbroker/gregor/protocol/invariant"
 )
 
 // checker checks the invariants after every event. It only uses the nodes' state and messages. When a

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/gregorbroker/gregor/protocol/invariant"
+	"github.com/gregorbroker/gregor/internal/invariant"
 )
 
 var (

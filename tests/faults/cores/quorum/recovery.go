@@ -2,7 +2,7 @@ package quorum
 
 import (
 	"github.com/gregorbroker/gregor/controller/raft"
-	"github.com/gregorbroker/gregor/protocol/invariant"
+	"github.com/gregorbroker/gregor/internal/invariant"
 )
 
 // heal ends all faults. A minority of the voters may stay down.

@@ -75,7 +75,7 @@ func TestAScanIsBoundedAndHidesNoOtherReason(t *testing.T) {
 }
 
 func TestTheManualHasEachReason(t *testing.T) {
-	page, err := os.ReadFile("../../docs/reference/doctor.md")
+	page, err := os.ReadFile("../../../docs/reference/doctor.md")
 	for _, r := range Reasons() {
 		if !strings.Contains(string(page), "`"+r.Name+"`") {
 			t.Error(r.Name, "is missing", err)
