@@ -19,7 +19,7 @@ TEST    = RAPID_SEED=$${RAPID_SEED-1} GREGOR_TEST_BINARY='$(TESTED)' $(GOTEST) $
 BUBBLED = ./tests/integration ./tests/faults/nodes
 SCALED  = ./groupcoord ./storage/remote ./tools/console ./tests/process/commands ./tests/process/system
 ON_DISK = $(patsubst %,./storage/%,vfs segment partlog compact logdir check objects) ./controller/raftio
-SERVER  = $(patsubst %,./%/...,broker controller groupcoord internal node protocol sharegroup storage)
+SERVER  = $(patsubst %,./%/...,broker controller groupcoord internal node protocol schemas sharegroup storage)
 
 help:
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "%-18s%s\n", $$1, $$2 }' Makefile

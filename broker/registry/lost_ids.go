@@ -15,7 +15,7 @@ import (
 	"github.com/gregorbroker/gregor/internal/sleep"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/gregorbroker/gregor/protocol/serde/subjects"
+	"github.com/gregorbroker/gregor/schemas/subjects"
 )
 
 // Records of other topics keep their schema ids when _schemas is deleted or loses records. So brokers copy its highest id to

@@ -6,14 +6,14 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/gregorbroker/gregor/protocol/serde"
-	"github.com/gregorbroker/gregor/protocol/serde/subjects"
+	"github.com/gregorbroker/gregor/schemas"
+	"github.com/gregorbroker/gregor/schemas/subjects"
 )
 
 // schemaCache has parsed schemas by the hash of their texts. A schema that is not used for one generation is dropped.
 type schemaCache struct {
 	mu           sync.Mutex
-	newer, older map[[sha256.Size]byte]*serde.Schema
+	newer, older map[[sha256.Size]byte]*schemas.Schema
 	bytes        int // of newer
 }
 
@@ -24,15 +24,15 @@ const (
 )
 
 // parse is a subjects.Parser.
-func (c *schemaCache) parse(format serde.Format, text string, references []serde.Reference) (_ *serde.Schema, err error) {
+func (c *schemaCache) parse(format schemas.Format, text string, references []schemas.Reference) (_ *schemas.Schema, err error) {
 	hash := sha256.New()
 	size, _ := fmt.Fprintf(hash, "%q%d:%s", format, len(text), text)
-	for i := 0; i < len(references) && size < 4*serde.MaxSchemaBytes; i++ {
+	for i := 0; i < len(references) && size < 4*schemas.MaxSchemaBytes; i++ {
 		n, _ := fmt.Fprintf(hash, "%q%d:%s", references[i].Name, len(references[i].Text), references[i].Text)
 		size += n
 	}
-	if size >= 4*serde.MaxSchemaBytes {
-		return serde.Parse(format, text, references) // which names the limit
+	if size >= 4*schemas.MaxSchemaBytes {
+		return schemas.Parse(format, text, references) // which names the limit
 	}
 	key := [sha256.Size]byte(hash.Sum(nil))
 	c.mu.Lock()
@@ -42,14 +42,14 @@ func (c *schemaCache) parse(format serde.Format, text string, references []serde
 		return recent, nil
 	}
 	if parsed == nil {
-		if parsed, err = serde.Parse(format, text, references); err != nil {
+		if parsed, err = schemas.Parse(format, text, references); err != nil {
 			return nil, err
 		}
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.newer == nil || c.bytes > generationBytes {
-		c.newer, c.older, c.bytes = map[[sha256.Size]byte]*serde.Schema{}, c.newer, 0
+		c.newer, c.older, c.bytes = map[[sha256.Size]byte]*schemas.Schema{}, c.newer, 0
 	}
 	c.newer[key], c.bytes = parsed, c.bytes+size+entryBytes
 	return parsed, nil
@@ -64,7 +64,7 @@ func (s *Store) Parser(ctx context.Context) (_ subjects.Parser, done func()) {
 			s.parsing.release()
 		}
 	}
-	return func(format serde.Format, text string, references []serde.Reference) (*serde.Schema, error) {
+	return func(format schemas.Format, text string, references []schemas.Reference) (*schemas.Schema, error) {
 		done()
 		if held = ctx.Err() == nil && s.parsing.take(ctx); !held {
 			return nil, subjects.Errorf(subjects.TimedOut, "The schemas were not compared in time: try again, or delete old versions.")

@@ -13,7 +13,7 @@ import (
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/protocol/logread"
-	"github.com/gregorbroker/gregor/protocol/serde/subjects"
+	"github.com/gregorbroker/gregor/schemas/subjects"
 )
 
 // reader builds the state. Only the goroutine of Store.follow uses it.

@@ -10,7 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/gregorbroker/gregor/protocol/serde/subjects"
+	"github.com/gregorbroker/gregor/schemas/subjects"
 )
 
 // Result is a class of responses of the HTTP API.

@@ -17,8 +17,8 @@ import (
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/protocol/logread"
-	"github.com/gregorbroker/gregor/protocol/serde"
-	"github.com/gregorbroker/gregor/protocol/serde/subjects"
+	"github.com/gregorbroker/gregor/schemas"
+	"github.com/gregorbroker/gregor/schemas/subjects"
 )
 
 // protections are the settings that the topic gets unless it has its own values. An id that is lost would be given out again.
@@ -43,7 +43,7 @@ func (s *Store) createTopic(ctx context.Context, validateOnly bool) error {
 	replicas := min(3, int(s.o.Config().Int(prop.OffsetsTopicReplicationFactor)))
 	t := kmsg.CreateTopicsRequestTopic{Topic: ids.SchemasTopic, NumPartitions: 1, ReplicationFactor: int16(replicas)}
 	for _, c := range append([][2]string{{prop.CleanupPolicy.Name(), "compact"}, {prop.CompressionType.Name(), "producer"},
-		{prop.MinInsyncReplicas.Name(), strconv.Itoa((replicas + 1) / 2)}, {prop.MaxMessageBytes.Name(), strconv.Itoa(8 * serde.MaxSchemaBytes)}}, protections...) {
+		{prop.MinInsyncReplicas.Name(), strconv.Itoa((replicas + 1) / 2)}, {prop.MaxMessageBytes.Name(), strconv.Itoa(8 * schemas.MaxSchemaBytes)}}, protections...) {
 		t.Configs = append(t.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: c[0], Value: &c[1]})
 	}
 	code, err := s.requestTopic(ctx, t, validateOnly)

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/gregorbroker/gregor/internal/fair"
-	"github.com/gregorbroker/gregor/protocol/serde/subjects"
+	"github.com/gregorbroker/gregor/schemas/subjects"
 )
 
 const (

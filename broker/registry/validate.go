@@ -9,8 +9,8 @@ import (
 	"github.com/gregorbroker/gregor/internal/fair"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/configs"
-	"github.com/gregorbroker/gregor/protocol/serde"
-	"github.com/gregorbroker/gregor/protocol/serde/subjects"
+	"github.com/gregorbroker/gregor/schemas"
+	"github.com/gregorbroker/gregor/schemas/subjects"
 	"github.com/gregorbroker/gregor/storage/partlog"
 )
 
@@ -56,7 +56,7 @@ func (s *Store) inspectWithCurrent(p *replica.Partition, rules *replica.SchemaRu
 
 func (s *Store) inspect(state *subjects.State, p *replica.Partition, rules *replica.SchemaRules, v batch.View, from Producer) (_ *partlog.Inspection, unknownID bool, _ error) {
 	c := &batchCheck{store: s, state: state, topic: p.TP().Topic, payloads: rules.Payloads,
-		key: newFieldCheck("key", serde.KeyHeader, rules.Key, rules.Payloads), value: newFieldCheck("value", serde.ValueHeader, rules.Value, rules.Payloads)}
+		key: newFieldCheck("key", schemas.KeyHeader, rules.Key, rules.Payloads), value: newFieldCheck("value", schemas.ValueHeader, rules.Value, rules.Payloads)}
 	slow := c.key.parses || c.value.parses
 	if slow {
 		from.Yield()
@@ -99,13 +99,13 @@ type fieldCheck struct {
 	parses       bool   // the check needs more than the id
 	// firstNumber is an id with which a record needs no further check, or -1.
 	firstNumber int64
-	schemas     map[serde.ID]*serde.Schema
+	schemas     map[schemas.ID]*schemas.Schema
 	accepted    map[recordType]bool
 }
 
 // recordType has an empty name if the subject does not depend on it.
 type recordType struct {
-	id   serde.ID
+	id   schemas.ID
 	name string
 }
 
@@ -151,7 +151,7 @@ func (c *batchCheck) accepts(f *fieldCheck, index int32, data []byte, headers []
 }
 
 func (c *batchCheck) check(f *fieldCheck, data, header []byte) error {
-	id, payload, err := serde.Unframe(data, header)
+	id, payload, err := schemas.Unframe(data, header)
 	switch {
 	case err != nil:
 		return errors.New("has no schema id: write it with a serializer of the schema registry")
@@ -161,7 +161,7 @@ func (c *batchCheck) check(f *fieldCheck, data, header []byte) error {
 	return c.checkWithSchema(f, id, payload)
 }
 
-func (c *batchCheck) checkWithSchema(f *fieldCheck, id serde.ID, payload serde.Payload) (err error) {
+func (c *batchCheck) checkWithSchema(f *fieldCheck, id schemas.ID, payload schemas.Payload) (err error) {
 	defer func() { // a producer must not be able to end the broker through a bug of a format's library
 		if bug := recover(); bug != nil {
 			err = fmt.Errorf("cannot be checked because of a bug: %v", bug)
@@ -213,7 +213,7 @@ func (c *batchCheck) checkSubject(f *fieldCheck, t recordType) error {
 	return nil
 }
 
-func (c *batchCheck) schemaOf(f *fieldCheck, id serde.ID) (*serde.Schema, error) {
+func (c *batchCheck) schemaOf(f *fieldCheck, id schemas.ID) (*schemas.Schema, error) {
 	if schema := f.schemas[id]; schema != nil {
 		return schema, nil
 	}
@@ -230,7 +230,7 @@ func (c *batchCheck) schemaOf(f *fieldCheck, id serde.ID) (*serde.Schema, error)
 		return nil, fmt.Errorf("has the schema %s, which cannot be read: %w", id.String(), err)
 	}
 	if f.schemas == nil || len(f.schemas) == maxBatchSchemas {
-		f.schemas = map[serde.ID]*serde.Schema{}
+		f.schemas = map[schemas.ID]*schemas.Schema{}
 	}
 	f.schemas[id] = schema
 	return schema, nil

@@ -17,8 +17,8 @@ import (
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/protocol/logread"
-	"github.com/gregorbroker/gregor/protocol/serde/subjects"
 	"github.com/gregorbroker/gregor/protocol/staterecords"
+	"github.com/gregorbroker/gregor/schemas/subjects"
 )
 
 // writer has the state of this broker's changes, which it makes one at a time.

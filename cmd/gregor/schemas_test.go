@@ -14,7 +14,7 @@ import (
 
 	"github.com/gregorbroker/gregor/node/cluster"
 	"github.com/gregorbroker/gregor/protocol/conn"
-	"github.com/gregorbroker/gregor/protocol/serde"
+	"github.com/gregorbroker/gregor/schemas"
 	"github.com/gregorbroker/gregor/tests/rig"
 	"github.com/gregorbroker/gregor/tools/admin/dial"
 	"github.com/gregorbroker/gregor/tools/cli"
@@ -81,14 +81,14 @@ func TestSchemaCommands(t *testing.T) {
 		s.run("\"k\"|{\"id\":9007199254740993}\n\n\"k\"|{\"di\":1}\n\"k\"|-\n", "produce orders -k | --null - --key-schema a/b --schema orders-value --schema-version 1",
 			"2 records written", "di: the schema has no such field", "error: ")
 		s.run("", "consume orders --decode -k |", "\"k\"|{\"id\":9007199254740993}\n\"k\"|\n")
-		c.Must(c.Client.ProduceSync(c.Ctx, &kgo.Record{Topic: "orders", Value: []byte{14}, Headers: []kgo.RecordHeader{{Key: serde.ValueHeader, Value: serde.AppendID(nil, 1)}}}).FirstErr())
+		c.Must(c.Client.ProduceSync(c.Ctx, &kgo.Record{Topic: "orders", Value: []byte{14}, Headers: []kgo.RecordHeader{{Key: schemas.ValueHeader, Value: schemas.AppendID(nil, 1)}}}).FirstErr())
 		lines := s.run("", "consume orders --decode -o json", `"key":"k","value":{"id":9007199254740993},"keySchema":{"id":3,"type":"JSON"},"valueSchema":{"id":1,"type":"AVRO"}`)
 		s.run(lines, "produce copy --input json", "0 records written", "name its subject with --schema", "error: ")
 		s.run(lines, "produce copy --input json --key-schema a/b --schema orders-value", "3 records written")
 		s.run("", "consume copy --decode -o json", `"value":null`, `"value":{"id":7},"valueSchema":{"id":2,`)
 
 		numberKey := []byte{0, 0, 1, 2, 3, 4, 5, 6}
-		c.Must(c.Client.ProduceSync(c.Ctx, &kgo.Record{Topic: "orders", Value: serde.AppendID(nil, 99)}, &kgo.Record{Topic: "orders", Value: serde.AppendID(nil, 1)},
+		c.Must(c.Client.ProduceSync(c.Ctx, &kgo.Record{Topic: "orders", Value: schemas.AppendID(nil, 99)}, &kgo.Record{Topic: "orders", Value: schemas.AppendID(nil, 1)},
 			&kgo.Record{Topic: "orders", Key: numberKey, Value: []byte("text")}).FirstErr())
 		s.run("", "consume orders --decode -o json", `"valueError":"schema 99: `, "schema 1: id: the data ends too early", `"value":"text"}`, "error: 2 keys or values were not decoded")
 

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/gregorbroker/gregor/protocol/conn"
-	"github.com/gregorbroker/gregor/protocol/serde/subjects"
+	"github.com/gregorbroker/gregor/schemas/subjects"
 	"github.com/gregorbroker/gregor/tests/rig"
 	"github.com/gregorbroker/gregor/tools/admin/dial"
 	"github.com/gregorbroker/gregor/tools/admin/schema"

@@ -18,7 +18,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/gregorbroker/gregor/protocol/serde"
+	"github.com/gregorbroker/gregor/schemas"
 	"github.com/gregorbroker/gregor/tests/rig"
 )
 
@@ -61,7 +61,7 @@ func BenchmarkRegistryIDCheck(b *testing.B) {
 				Topics: []rig.Topic{{Name: names[0]}, {Name: names[1], Configs: map[string]string{"confluent.value.schema.validation": "true"}}}})}
 			id, random, records := c.register(1, "checked-value", 1), rand.New(rand.NewPCG(1, 1)), batch.NewBuilder(batch.Options{Codec: batch.Lz4})
 			for range 64 << 10 / size {
-				value := serde.AppendID(nil, int32(id))
+				value := schemas.AppendID(nil, int32(id))
 				for len(value) < size {
 					value = fmt.Appendf(value, "customer-%d,item-%d,", random.IntN(1e6), random.IntN(1e3))
 				}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/gregorbroker/gregor/protocol/serde"
+	"github.com/gregorbroker/gregor/schemas"
 	"github.com/gregorbroker/gregor/tests/rig"
 	"github.com/gregorbroker/gregor/tools/cli"
 	"github.com/gregorbroker/gregor/tools/cli/consume"
@@ -58,7 +58,7 @@ func TestRulesGetDefaultsAndChecks(t *testing.T) {
 
 func TestStoredRulesAreServedSoThatSerializersRunThem(t *testing.T) {
 	const rules = `{"domainRules":[{"name":"mask it","type":"CEL"},{"name":"b","mode":"write","type":"CEL"},{"name":"c","mode":"WRITES","type":"CEL"}],"enableAt":"client"}`
-	guid := serde.ID{GUID: md5.Sum([]byte(`"int"` + "\x01mask itCELbwriteCELcWRITESCELclient")), IsGUID: true}
+	guid := schemas.ID{GUID: md5.Sum([]byte(`"int"` + "\x01mask itCELbwriteCELcWRITESCELclient")), IsGUID: true}
 	rig.Run(t, func(t *testing.T) {
 		c := startWithStored(t, storedVersion("s", 1, 5, `"schema":«"int"»,"ruleSet":`+rules)+`{"keytype":"CONFIG","subject":"d","magic":0} {"defaultRuleSet":`+rules+"}")
 		c.expect(strings.NewReplacer("RULES", rules, "GUID", guid.String(),

@@ -14,7 +14,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/gregorbroker/gregor/protocol/serde"
+	"github.com/gregorbroker/gregor/schemas"
 	"github.com/gregorbroker/gregor/tests/rig"
 )
 
@@ -48,7 +48,7 @@ func (c registries) produceBatch(node int, topic [16]byte, o batch.Options, want
 }
 
 func withSchemaID(id int, payload string) batch.Record {
-	return batch.Record{Value: append(serde.AppendID(nil, int32(id)), payload...)}
+	return batch.Record{Value: append(schemas.AppendID(nil, int32(id)), payload...)}
 }
 
 // The leader of the topic serves no registry itself.
@@ -72,7 +72,7 @@ func TestRegistryValidatesIDs(t *testing.T) {
 		}
 		guid := md5.Sum([]byte(`{"type":"string","mark":"0"}`))
 		header := func(value []byte) []batch.Header {
-			return []batch.Header{{Key: []byte(serde.ValueHeader), Value: value}}
+			return []batch.Header{{Key: []byte(schemas.ValueHeader), Value: value}}
 		}
 		send("stored", batch.Record{Value: []byte("x"), Headers: header(append([]byte{1}, guid[:]...))})
 		send("INVALID_RECORD 1:", good, batch.Record{Value: good.Value, Headers: header(other.Value)})

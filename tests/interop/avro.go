@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/gregorbroker/gregor/protocol/serde"
+	"github.com/gregorbroker/gregor/schemas"
 	"github.com/gregorbroker/gregor/tests/rig/apache"
 	"github.com/gregorbroker/gregor/tests/rig/testseed"
 )
@@ -46,15 +46,15 @@ func (s *suite) avro() {
 
 // compareAvro answers as java/AvroPairs.java does.
 func compareAvro(pair string) string {
-	var both []*serde.Schema
+	var both []*schemas.Schema
 	for text := range strings.SplitSeq(pair, "\t") {
-		s, err := serde.Parse(serde.Avro, text, nil)
+		s, err := schemas.Parse(schemas.Avro, text, nil)
 		if err != nil || s.Check() != nil {
 			return "invalid"
 		}
 		both = append(both, s)
 	}
-	return fmt.Sprintf("%s\t%s\t%t", both[0].Text(), both[1].Text(), len(serde.Compare(both[0], both[1], serde.Comparison{})) == 0)
+	return fmt.Sprintf("%s\t%s\t%t", both[0].Text(), both[1].Text(), len(schemas.Compare(both[0], both[1], schemas.Comparison{})) == 0)
 }
 
 func (s *suite) javaComparesAvro(pairs []string) ([]string, error) {

@@ -16,7 +16,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protodesc"
 
-	"github.com/gregorbroker/gregor/protocol/serde"
+	"github.com/gregorbroker/gregor/schemas"
 	"github.com/gregorbroker/gregor/tests/rig/clients"
 	"github.com/gregorbroker/gregor/tests/rig/node"
 )
@@ -25,8 +25,8 @@ import (
 // the word "result". With the argument "write" they set Records, and with "read" they decode these into Orders.
 // "nested" sets Records to the messages inside Order, and "masked" to one that a rule has changed.
 type orderTopic struct {
-	Name   string       `json:"name"`
-	Format serde.Format `json:"format"`
+	Name   string         `json:"name"`
+	Format schemas.Format `json:"format"`
 	// Order references Item under the name Reference, which is also its subject. The programs get Protobuf as descriptors.
 	Reference string         `json:"reference"`
 	Item      string         `json:"item"`
@@ -46,13 +46,13 @@ type decodedOrder struct {
 }
 
 var orderTopics = []orderTopic{
-	{Name: "avro", Format: serde.Avro, Reference: "shop.Item",
+	{Name: "avro", Format: schemas.Avro, Reference: "shop.Item",
 		Item:  `{"type": "record", "name": "shop.Item", "fields": [{"name": "count", "type": "int"}]}`,
 		Order: `{"type": "record", "name": "shop.Order", "fields": [{"name": "by", "type": "string"}, {"name": "item", "type": "shop.Item"}]}`},
-	{Name: "json", Format: serde.JSON, Reference: "item.json",
+	{Name: "json", Format: schemas.JSON, Reference: "item.json",
 		Item:  `{"type": "object", "properties": {"count": {"type": "integer"}}, "required": ["count"]}`,
 		Order: `{"title": "Order", "type": "object", "properties": {"by": {"type": "string"}, "item": {"$ref": "item.json"}}}`},
-	{Name: "protobuf", Format: serde.Protobuf, Reference: "shop/item.proto",
+	{Name: "protobuf", Format: schemas.Protobuf, Reference: "shop/item.proto",
 		Item:  `syntax = "proto3"; package shop; message Item { int32 count = 1; }`,
 		Order: `syntax = "proto3"; package shop; import "shop/item.proto"; message Order { string by = 1; Item item = 2; }`},
 }
@@ -82,8 +82,8 @@ func serializersReadEachOther(t *c) {
 		t.topic(o.Name, 1)
 		t.mustRun("config set topic " + o.Name + " confluent.value.schema.validation=true gregor.schema.payload.validation=true")
 		x.produce(o.Name, x.writeWithFranz(o))
-		if o.Format == serde.Protobuf {
-			topics[i].Item, topics[i].Order = x.descriptor(o.Reference, o.Item), x.descriptor("order.proto", o.Order, serde.Reference{Name: o.Reference, Text: o.Item})
+		if o.Format == schemas.Protobuf {
+			topics[i].Item, topics[i].Order = x.descriptor(o.Reference, o.Item), x.descriptor("order.proto", o.Order, schemas.Reference{Name: o.Reference, Text: o.Item})
 		}
 	}
 	for _, o := range append(x.call(python, "write", topics), x.call(javascript, "write", topics)...) {
@@ -157,14 +157,14 @@ func (x *orderExchange) produce(topic string, records ...orderRecord) {
 	for _, r := range records {
 		record := &kgo.Record{Topic: topic, Value: r.Value}
 		if r.Header != nil {
-			record.Headers = []kgo.RecordHeader{{Key: serde.ValueHeader, Value: r.Header}}
+			record.Headers = []kgo.RecordHeader{{Key: schemas.ValueHeader, Value: r.Header}}
 		}
 		x.check(x.producer.ProduceSync(x.ctx, record).FirstErr())
 	}
 }
 
 // descriptor does the work of protoc.
-func (x *orderExchange) descriptor(name, text string, imports ...serde.Reference) string {
+func (x *orderExchange) descriptor(name, text string, imports ...schemas.Reference) string {
 	sources := map[string]string{name: text}
 	for _, r := range imports {
 		sources[r.Name] = r.Text
@@ -178,13 +178,13 @@ func (x *orderExchange) descriptor(name, text string, imports ...serde.Reference
 }
 
 // codec fetches a schema with franz-go, which leaves the payloads to its user.
-func (x *orderExchange) codec(id int) *serde.Schema {
+func (x *orderExchange) codec(id int) *schemas.Schema {
 	order, err := x.registry.SchemaByID(x.ctx, id)
 	x.check(err)
 	ref := order.References[0]
 	item, err := x.registry.SchemaByVersion(x.ctx, ref.Subject, ref.Version)
 	x.check(err)
-	schema, err := serde.Parse(serde.Format(order.Type.String()), order.Schema, []serde.Reference{{Name: ref.Name, Text: item.Schema.Schema}})
+	schema, err := schemas.Parse(schemas.Format(order.Type.String()), order.Schema, []schemas.Reference{{Name: ref.Name, Text: item.Schema.Schema}})
 	x.check(err)
 	return schema
 }
@@ -207,7 +207,7 @@ func (x *orderExchange) writeWithFranz(o orderTopic) orderRecord {
 func (x *orderExchange) readWithFranz(value []byte) (order decodedOrder) {
 	id, _, err := new(sr.ConfluentHeader).DecodeID(value)
 	x.check(err)
-	_, payload, err := serde.Unframe(value, nil)
+	_, payload, err := schemas.Unframe(value, nil)
 	x.check(err)
 	text, err := x.codec(id).Decode(payload)
 	x.check(err)

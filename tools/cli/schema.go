@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregorbroker/gregor/protocol/serde"
+	"github.com/gregorbroker/gregor/schemas"
 	"github.com/gregorbroker/gregor/tools/admin/schema"
 	"github.com/gregorbroker/gregor/tools/cli/command"
 	"github.com/gregorbroker/gregor/tools/human"
@@ -126,7 +126,7 @@ func newSchemaGetCommand(o *Options) *cobra.Command {
 		if byID == (len(args) > 0) || byID && cmd.Flags().Changed("version") {
 			return human.Usage("give either a subject, with or without --version, or --id")
 		}
-		var id serde.ID
+		var id schemas.ID
 		number, err := schema.ParseVersion(*version)
 		if byID {
 			id, err = schema.ParseID(*idText)

@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/gregorbroker/gregor/internal/textfile"
-	"github.com/gregorbroker/gregor/protocol/serde"
-	"github.com/gregorbroker/gregor/protocol/serde/jsontree"
+	"github.com/gregorbroker/gregor/schemas"
+	"github.com/gregorbroker/gregor/schemas/jsontree"
 	"github.com/gregorbroker/gregor/tools/admin/schema"
 	"github.com/gregorbroker/gregor/tools/cli/command"
 	"github.com/gregorbroker/gregor/tools/human"
@@ -50,7 +50,7 @@ func (f *schemaFileFlags) read(cmd *cobra.Command, path string) (s sr.Schema, er
 	if s.Schema, err = readSchemaText(cmd, path); err != nil {
 		return s, err
 	}
-	format := cmp.Or(serde.Format(strings.ToUpper(f.format)), guessSchemaFormat(path, s.Schema))
+	format := cmp.Or(schemas.Format(strings.ToUpper(f.format)), guessSchemaFormat(path, s.Schema))
 	if format == "" || s.Type.UnmarshalText([]byte(format)) != nil {
 		return s, human.Usage("name the format of %s with --type avro, --type protobuf or --type json", path)
 	}
@@ -67,12 +67,12 @@ func readSchemaText(cmd *cobra.Command, path string) (string, error) {
 		defer file.Close()
 		in = file
 	}
-	text, err := io.ReadAll(io.LimitReader(textfile.NewReader(command.Interruptible(cmd.Context(), in)), serde.MaxSchemaBytes+1))
+	text, err := io.ReadAll(io.LimitReader(textfile.NewReader(command.Interruptible(cmd.Context(), in)), schemas.MaxSchemaBytes+1))
 	switch {
 	case err != nil:
 		return "", err
-	case len(text) > serde.MaxSchemaBytes:
-		return "", fmt.Errorf("%s has more than %d bytes, which is the limit for a schema", path, serde.MaxSchemaBytes)
+	case len(text) > schemas.MaxSchemaBytes:
+		return "", fmt.Errorf("%s has more than %d bytes, which is the limit for a schema", path, schemas.MaxSchemaBytes)
 	case !utf8.Valid(text):
 		return "", fmt.Errorf("%s is not UTF-8; save it as UTF-8", path)
 	}
@@ -80,17 +80,17 @@ func readSchemaText(cmd *cobra.Command, path string) (string, error) {
 }
 
 // guessSchemaFormat returns "" for a text such as {"type":"string"}, which is valid in two formats.
-func guessSchemaFormat(path, text string) serde.Format {
+func guessSchemaFormat(path, text string) schemas.Format {
 	v, _ := jsontree.Parse([]byte(text))
 	switch extension, kind := strings.ToLower(filepath.Ext(path)), v.Get("type").Str(); {
 	case extension == ".avsc" || kind == "record" || kind == "enum" || kind == "fixed" || v.Is(jsontree.String) || v.Is(jsontree.Array):
-		return serde.Avro
+		return schemas.Avro
 	case extension == ".proto":
-		return serde.Protobuf
+		return schemas.Protobuf
 	case extension == ".json" || kind == "object" || v.Get("$schema") != nil:
-		return serde.JSON
+		return schemas.JSON
 	case v == nil && strings.Contains(text, "message "):
-		return serde.Protobuf
+		return schemas.Protobuf
 	}
 	return ""
 }

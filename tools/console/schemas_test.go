@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/gregorbroker/gregor/gregortest"
-	"github.com/gregorbroker/gregor/protocol/serde"
+	"github.com/gregorbroker/gregor/schemas"
 	"github.com/gregorbroker/gregor/tests/rig"
 	"github.com/gregorbroker/gregor/tools/admin/schema"
 	"github.com/gregorbroker/gregor/tools/console"
@@ -31,7 +31,7 @@ func TestRecordsWithSchemas(t *testing.T) {
 	rig.Must(t, err)
 	id, err := schema.ParseID(first.GUID)
 	rig.Must(t, err)
-	writeRecords(t, cl, "t", &kgo.Record{Value: []byte("\x02\x06<b>"), Headers: []kgo.RecordHeader{{Key: serde.ValueHeader, Value: append([]byte{1}, id.GUID[:]...)}}},
+	writeRecords(t, cl, "t", &kgo.Record{Value: []byte("\x02\x06<b>"), Headers: []kgo.RecordHeader{{Key: schemas.ValueHeader, Value: append([]byte{1}, id.GUID[:]...)}}},
 		&kgo.Record{Value: []byte("\x00\x00\x00\x00\x01\x02\x10Carl")})
 
 	o := console.Options{Connection: connection(t, c, ""), Logins: true}
@@ -52,9 +52,9 @@ func TestRecordsWithSchemas(t *testing.T) {
 			t.Errorf("%s lacks %s:\n%s", link, want, text)
 		}
 	}
-	writeRecords(t, cl, "t", &kgo.Record{Value: append(serde.AppendID(nil, 999), `{"city":"Ulm"}`...)})
+	writeRecords(t, cl, "t", &kgo.Record{Value: append(schemas.AppendID(nil, 999), `{"city":"Ulm"}`...)})
 	b.searched("/topics/t/records?by=json&q="+url.QueryEscape("$.city == Ulm")).has("schema 999, not decoded", "Ulm")
-	writeRecords(t, cl, "t", &kgo.Record{Value: serde.AppendID(nil, 3)}) // of secret-value
+	writeRecords(t, cl, "t", &kgo.Record{Value: schemas.AppendID(nil, 3)}) // of secret-value
 	if _, text := b.download(list.link("All as JSON lines")); !strings.Contains(text, big) || !strings.Contains(text, `"valueError":"schema 3: `) {
 		t.Errorf("the export of a record with a forbidden id:\n%s", text)
 	}

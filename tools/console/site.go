@@ -11,7 +11,7 @@ import (
 	"github.com/gregorbroker/gregor/tools/console/operations"
 	"github.com/gregorbroker/gregor/tools/console/overview"
 	"github.com/gregorbroker/gregor/tools/console/records"
-	"github.com/gregorbroker/gregor/tools/console/schemas"
+	"github.com/gregorbroker/gregor/tools/console/registry"
 	"github.com/gregorbroker/gregor/tools/console/topics"
 	"github.com/gregorbroker/gregor/tools/console/web"
 	"github.com/gregorbroker/gregor/tools/human"
@@ -21,7 +21,7 @@ import (
 func newSite(settings web.Settings) *web.Site {
 	settings.Commands = commands
 	site := web.NewSite(settings)
-	for _, add := range []func(*web.Site){overview.Add, topics.Add, records.Add, schemas.Add, groups.Add, operations.Add, access.Add} {
+	for _, add := range []func(*web.Site){overview.Add, topics.Add, records.Add, registry.Add, groups.Add, operations.Add, access.Add} {
 		add(site)
 	}
 	return site

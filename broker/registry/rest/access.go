@@ -7,8 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/controller/authz"
-	"github.com/gregorbroker/gregor/protocol/serde"
-	"github.com/gregorbroker/gregor/protocol/serde/subjects"
+	"github.com/gregorbroker/gregor/schemas"
+	"github.com/gregorbroker/gregor/schemas/subjects"
 )
 
 const (
@@ -63,7 +63,7 @@ func (c *call) defines(subject, record string) bool {
 	if file := parsed.Protobuf(); file != nil {
 		return file.HasMessage(record)
 	}
-	return parsed.RecordName(serde.Payload{}) == record
+	return parsed.RecordName(schemas.Payload{}) == record
 }
 
 func (c *call) mayRead(subject string) bool {

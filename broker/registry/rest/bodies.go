@@ -17,13 +17,13 @@ import (
 	"unicode/utf8"
 
 	"github.com/gregorbroker/gregor/internal/textfile"
-	"github.com/gregorbroker/gregor/protocol/serde"
-	"github.com/gregorbroker/gregor/protocol/serde/subjects"
+	"github.com/gregorbroker/gregor/schemas"
+	"github.com/gregorbroker/gregor/schemas/subjects"
 )
 
 const (
 	// maxBodyBytes leaves room for the escapes in the largest schema.
-	maxBodyBytes = 4 * serde.MaxSchemaBytes
+	maxBodyBytes = 4 * schemas.MaxSchemaBytes
 	// maxFieldBytes limits all fields except the schema's text, because they need much more memory when they are decoded.
 	maxFieldBytes = 256 << 10
 	// At most maxLargeBodies requests with more than smallBodyBytes are in memory.
@@ -65,7 +65,7 @@ func readBody(r *http.Request) ([]byte, error) {
 	case err != nil:
 		return nil, subjects.Errorf(http.StatusBadRequest, "The body cannot be read: %v", err)
 	case len(body) > maxBodyBytes:
-		return nil, subjects.Errorf(subjects.TooLarge, "The request has more than %d bytes: a schema may have %d.", maxBodyBytes, serde.MaxSchemaBytes)
+		return nil, subjects.Errorf(subjects.TooLarge, "The request has more than %d bytes: a schema may have %d.", maxBodyBytes, schemas.MaxSchemaBytes)
 	case !utf8.Valid(body):
 		return nil, subjects.Errorf(http.StatusBadRequest, "The body has invalid characters: send it as UTF-8.")
 	}

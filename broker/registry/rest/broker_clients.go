@@ -5,7 +5,7 @@ import (
 	"net/http"
 
 	"github.com/gregorbroker/gregor/protocol/security/principal"
-	"github.com/gregorbroker/gregor/protocol/serde/subjects"
+	"github.com/gregorbroker/gregor/schemas/subjects"
 )
 
 // BrokerClient is a client that a listener of the broker has identified, and that sends HTTP on the same connection.

@@ -15,7 +15,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/security/principal"
 	"github.com/gregorbroker/gregor/protocol/security/sasl"
-	"github.com/gregorbroker/gregor/protocol/serde/subjects"
+	"github.com/gregorbroker/gregor/schemas/subjects"
 )
 
 const (

@@ -9,8 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/protocol/serde"
-	"github.com/gregorbroker/gregor/protocol/serde/subjects"
+	"github.com/gregorbroker/gregor/schemas"
+	"github.com/gregorbroker/gregor/schemas/subjects"
 )
 
 // route is a request of the API. The words in capitals in its path are placeholders. A SUBJECT may be an alias, and a SCOPE
@@ -126,7 +126,9 @@ type object = map[string]any
 
 func root(*call) (any, error) { return object{}, nil }
 
-func formats(*call) (any, error) { return []serde.Format{serde.JSON, serde.Protobuf, serde.Avro}, nil }
+func formats(*call) (any, error) {
+	return []schemas.Format{schemas.JSON, schemas.Protobuf, schemas.Avro}, nil
+}
 
 func release(c *call) (any, error) { return object{"version": c.Version, "commitId": ""}, nil }
 

@@ -10,8 +10,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/gregorbroker/gregor/protocol/serde"
-	"github.com/gregorbroker/gregor/protocol/serde/subjects"
+	"github.com/gregorbroker/gregor/schemas"
+	"github.com/gregorbroker/gregor/schemas/subjects"
 )
 
 // This file has the requests below /schemas.
@@ -28,9 +28,9 @@ type schemaReply struct {
 }
 
 func replyOf(v *subjects.Version) schemaReply {
-	guid := serde.ID{GUID: v.GUID, IsGUID: true}
+	guid := schemas.ID{GUID: v.GUID, IsGUID: true}
 	reply := schemaReply{Subject: v.Subject, Version: v.Number, ID: &v.ID, GUID: guid.String(), Schema: v.Schema, Deleted: v.Deleted}
-	reply.Format, reply.RuleSet = cmp.Or(v.Format, serde.Avro), v.RuleSet.Completed()
+	reply.Format, reply.RuleSet = cmp.Or(v.Format, schemas.Avro), v.RuleSet.Completed()
 	return reply
 }
 
@@ -92,13 +92,13 @@ func (c *call) withID() (iter.Seq[*subjects.Version], error) {
 		if err != nil || len(guid) != 16 {
 			return nil, c.errNoSchema()
 		}
-		return c.state.Everywhere(serde.ID{GUID: [16]byte(guid), IsGUID: true}), nil
+		return c.state.Everywhere(schemas.ID{GUID: [16]byte(guid), IsGUID: true}), nil
 	}
 	number, err := strconv.ParseInt(c.path["ID"], 10, 32)
 	if err != nil {
 		return nil, statusError(http.StatusNotFound)
 	}
-	id := serde.ID{Number: int32(number)}
+	id := schemas.ID{Number: int32(number)}
 	return c.state.InContext(id, c.state.ContextOfID(id, c.state.ResolveAlias(c.qualify(c.query.Get("subject"))))), nil
 }
 

@@ -18,7 +18,7 @@ import (
 	"github.com/gregorbroker/gregor/internal/fair"
 	"github.com/gregorbroker/gregor/internal/semaphore"
 	"github.com/gregorbroker/gregor/protocol/conn"
-	"github.com/gregorbroker/gregor/protocol/serde/subjects"
+	"github.com/gregorbroker/gregor/schemas/subjects"
 )
 
 // Options configure the API.

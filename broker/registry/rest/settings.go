@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gregorbroker/gregor/protocol/serde/subjects"
+	"github.com/gregorbroker/gregor/schemas/subjects"
 )
 
 // This file has the requests below /config, /mode and /contexts.

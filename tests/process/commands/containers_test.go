@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregorbroker/gregor/protocol/serde"
+	"github.com/gregorbroker/gregor/schemas"
 	"github.com/gregorbroker/gregor/tests/rig"
 )
 
@@ -89,7 +89,7 @@ func TestServicesOfASecuredClusterWithPublishedPorts(t *testing.T) {
 	defer cl.Close()
 	for _, topic := range []string{"orders", "payroll"} {
 		mustGet(rig.CreateRequest(topic, 3).RequestWith(t.Context(), cl))(t)
-		rig.Must(t, cl.ProduceSync(t.Context(), &kgo.Record{Topic: topic, Value: append(serde.AppendID(nil, 1), 0xe2, 0xa2, 0xf3, 0xad, 0x07)}).FirstErr())
+		rig.Must(t, cl.ProduceSync(t.Context(), &kgo.Record{Topic: topic, Value: append(schemas.AppendID(nil, 1), 0xe2, 0xa2, 0xf3, 0xad, 0x07)}).FirstErr())
 	}
 	mustGet(kadm.NewClient(cl).CreateACLs(t.Context(), kadm.NewACLs().ResourcePatternType(kadm.ACLPatternLiteral).Topics("orders").Allow("User:ann").Operations(kadm.OpRead)))(t)
 	registerInt(t, brokers[1], "orders-value", "admin")

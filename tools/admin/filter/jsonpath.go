@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/gregorbroker/gregor/internal/lazyregexp"
-	"github.com/gregorbroker/gregor/protocol/serde"
+	"github.com/gregorbroker/gregor/schemas"
 	"github.com/gregorbroker/gregor/tools/admin/rawjson"
 )
 
@@ -102,7 +102,7 @@ func parsePath(text string) (p Path, rest string, ok bool) {
 
 // Document returns a key or value without its schema id. A record of a JSON Schema is JSON also if its schema is unknown.
 func Document(data []byte) []byte {
-	if _, payload, err := serde.Unframe(data, nil); err == nil {
+	if _, payload, err := schemas.Unframe(data, nil); err == nil {
 		return payload.Bytes()
 	}
 	return data

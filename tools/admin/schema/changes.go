@@ -15,8 +15,8 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/gregorbroker/gregor/protocol/serde"
-	"github.com/gregorbroker/gregor/protocol/serde/subjects"
+	"github.com/gregorbroker/gregor/schemas"
+	"github.com/gregorbroker/gregor/schemas/subjects"
 )
 
 // rereadAfter is the longest time for which ChangesFrom misses a change that leaves the newest versions as they are, such
@@ -31,7 +31,7 @@ const TopicReplicas = 3
 
 // TopicSettings returns the settings for that topic. The brokers add protections.
 func TopicSettings() map[string]string {
-	return map[string]string{prop.CleanupPolicy.Name(): "compact", prop.MaxMessageBytes.Name(): strconv.Itoa(8 * serde.MaxSchemaBytes)}
+	return map[string]string{prop.CleanupPolicy.Name(): "compact", prop.MaxMessageBytes.Name(): strconv.Itoa(8 * schemas.MaxSchemaBytes)}
 }
 
 // known is what ChangesFrom has read from a registry.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"github.com/gregorbroker/gregor/protocol/serde"
+	"github.com/gregorbroker/gregor/schemas"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"net/http"
 	"time"
@@ -31,7 +31,7 @@ const (
 func (p Part) String() string { return [...]string{"key", "value"}[p] }
 
 // Header returns the name of the record header that can have the schema id of p.
-func (p Part) Header() string { return [...]string{serde.KeyHeader, serde.ValueHeader}[p] }
+func (p Part) Header() string { return [...]string{schemas.KeyHeader, schemas.ValueHeader}[p] }
 
 // HeaderOf returns the value of r's last header with that name, or nil.
 func (p Part) HeaderOf(r *kgo.Record) (value []byte) {
@@ -45,8 +45,8 @@ func (p Part) HeaderOf(r *kgo.Record) (value []byte) {
 
 // Decoded is a key or value with a schema id, unless it is the zero value. It has either JSON or Err.
 type Decoded struct {
-	ID      serde.ID
-	Type    serde.Format
+	ID      schemas.ID
+	Type    schemas.Format
 	Message string // of Protobuf
 	JSON    []byte
 	Err     error
@@ -76,11 +76,11 @@ type Decoder struct {
 	Open func(context.Context) (*Registry, error)
 	// Timeout limits the time to get one schema. After a failure, the registry is not asked for the time Pause.
 	Timeout, Pause time.Duration
-	// Convert is (*serde.Schema).Decode, with the caller's limits.
-	Convert func(*serde.Schema, serde.Payload) ([]byte, error)
+	// Convert is (*schemas.Schema).Decode, with the caller's limits.
+	Convert func(*schemas.Schema, schemas.Payload) ([]byte, error)
 
 	registry    *Registry
-	schemas     map[lookup]*serde.Schema
+	schemas     map[lookup]*schemas.Schema
 	cachedBytes int
 	misses      [2]map[lookup]error // by part
 	missesSince time.Time
@@ -90,14 +90,14 @@ type Decoder struct {
 
 // lookup has the topic, because each context of a registry has its own ids.
 type lookup struct {
-	id    serde.ID
+	id    schemas.ID
 	topic string
 	part  Part
 }
 
 // Decode decodes a part of a record. header is the value of its last header with the name part.Header(), or nil.
 func (d *Decoder) Decode(ctx context.Context, topic string, part Part, data, header []byte) Decoded {
-	id, payload, err := serde.Unframe(data, header)
+	id, payload, err := schemas.Unframe(data, header)
 	if data == nil || err != nil || !id.IsGUID && id.Number <= 0 {
 		return Decoded{}
 	}
@@ -117,7 +117,7 @@ func (d *Decoder) Decode(ctx context.Context, topic string, part Part, data, hea
 	return out
 }
 
-func (d *Decoder) schema(ctx context.Context, key lookup) (*serde.Schema, error) {
+func (d *Decoder) schema(ctx context.Context, key lookup) (*schemas.Schema, error) {
 	if s := d.schemas[key]; s != nil {
 		return s, nil
 	}
@@ -140,14 +140,14 @@ func (d *Decoder) schema(ctx context.Context, key lookup) (*serde.Schema, error)
 		d.misses[key.part][key] = err
 	default:
 		if d.cachedBytes += size + entryBytes; d.schemas == nil || d.cachedBytes > maxCachedBytes {
-			d.schemas, d.cachedBytes = map[lookup]*serde.Schema{}, size
+			d.schemas, d.cachedBytes = map[lookup]*schemas.Schema{}, size
 		}
 		d.schemas[key] = s
 	}
 	return s, err
 }
 
-func (d *Decoder) fetch(ctx context.Context, key lookup) (_ *serde.Schema, size int, _ error) {
+func (d *Decoder) fetch(ctx context.Context, key lookup) (_ *schemas.Schema, size int, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, d.Timeout)
 	defer cancel()
 	if d.registry == nil {
@@ -162,8 +162,8 @@ func (d *Decoder) fetch(ctx context.Context, key lookup) (_ *serde.Schema, size 
 		return nil, 0, err
 	}
 	parsed, size, err := d.registry.parse(ctx, v)
-	if err != nil && v.Type == serde.JSON && !IsOutage(err) { // such records can be read without their schema
-		parsed, err = serde.Parse(serde.JSON, "true", nil)
+	if err != nil && v.Type == schemas.JSON && !IsOutage(err) { // such records can be read without their schema
+		parsed, err = schemas.Parse(schemas.JSON, "true", nil)
 	}
 	return parsed, size, err
 }

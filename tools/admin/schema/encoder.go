@@ -9,15 +9,15 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sr"
 
-	"github.com/gregorbroker/gregor/protocol/serde"
-	"github.com/gregorbroker/gregor/protocol/serde/subjects"
+	"github.com/gregorbroker/gregor/schemas"
+	"github.com/gregorbroker/gregor/schemas/subjects"
 	"github.com/gregorbroker/gregor/tools/human"
 )
 
 // Encoder writes keys or values with one version of a subject.
 type Encoder struct {
 	Version
-	parsed *serde.Schema
+	parsed *schemas.Schema
 }
 
 // Encoder fetches a version and its references. It refuses a version whose rules may mask or encrypt, because it runs none.
@@ -45,7 +45,7 @@ func (r *Registry) Encoder(ctx context.Context, subject string, number int) (*En
 
 // Encode returns the schema id and the payload for a JSON value. message names a Protobuf message; "" is the first.
 func (e *Encoder) Encode(value []byte, message string) ([]byte, error) {
-	data, err := e.parsed.Encode(serde.AppendID(nil, int32(e.ID)), value, message)
+	data, err := e.parsed.Encode(schemas.AppendID(nil, int32(e.ID)), value, message)
 	if err != nil {
 		return nil, fmt.Errorf("version %d of %s: %w", e.Version.Version, e.Subject, err)
 	}

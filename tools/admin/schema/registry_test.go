@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 	"github.com/gregorbroker/gregor/protocol/conn"
-	"github.com/gregorbroker/gregor/protocol/serde"
+	"github.com/gregorbroker/gregor/schemas"
 	"github.com/gregorbroker/gregor/tools/admin/dial"
 	"net"
 	"net/http"
@@ -58,7 +58,7 @@ func TestBinaryDataCausesFewRequests(t *testing.T) {
 	})
 	d := Decoder{registry: r, Timeout: time.Minute}
 	for id := range int32(100 * maxMisses) {
-		if got := d.Decode(t.Context(), "t", Value, serde.AppendID(nil, id+1), nil); got.Err == nil || IsUnavailable(got.Err) {
+		if got := d.Decode(t.Context(), "t", Value, schemas.AppendID(nil, id+1), nil); got.Err == nil || IsUnavailable(got.Err) {
 			t.Fatal(got)
 		}
 	}

@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/gregorbroker/gregor/protocol/serde"
-	"github.com/gregorbroker/gregor/protocol/serde/jsontree"
+	"github.com/gregorbroker/gregor/schemas"
+	"github.com/gregorbroker/gregor/schemas/jsontree"
 	"github.com/gregorbroker/gregor/tools/human"
 )
 
@@ -36,15 +36,15 @@ func (r *Registry) List(ctx context.Context, only []string) ([]Version, error) {
 }
 
 // ParseID reads the number or the GUID of a schema.
-func ParseID(text string) (serde.ID, error) {
+func ParseID(text string) (schemas.ID, error) {
 	if guid, err := hex.DecodeString(strings.ReplaceAll(text, "-", "")); err == nil && len(guid) == 16 {
-		return serde.ID{GUID: [16]byte(guid), IsGUID: true}, nil
+		return schemas.ID{GUID: [16]byte(guid), IsGUID: true}, nil
 	}
 	number, err := strconv.ParseUint(text, 10, 31)
 	if err != nil {
-		return serde.ID{}, human.Usage("id %q: write a number or a GUID", text)
+		return schemas.ID{}, human.Usage("id %q: write a number or a GUID", text)
 	}
-	return serde.ID{Number: int32(number)}, nil
+	return schemas.ID{Number: int32(number)}, nil
 }
 
 // Latest stands for the highest version of a subject.
@@ -55,13 +55,13 @@ type Version struct {
 	Subject    string               `json:"subject"`
 	Version    int                  `json:"version"`
 	ID         int                  `json:"id"`
-	Type       serde.Format         `json:"type"`
+	Type       schemas.Format       `json:"type"`
 	Schema     string               `json:"schema,omitempty"`
 	References []sr.SchemaReference `json:"references,omitempty"`
 }
 
 func versionOf(s sr.SubjectSchema) Version {
-	return Version{s.Subject, s.Version, s.ID, serde.Format(s.Type.String()), s.Schema.Schema, s.References}
+	return Version{s.Subject, s.Version, s.ID, schemas.Format(s.Type.String()), s.Schema.Schema, s.References}
 }
 
 // ParseVersion reads a number or "latest", which "" also means.
@@ -80,7 +80,7 @@ func ParseVersion(text string) (int, error) {
 func (v Version) Indented() string {
 	var out bytes.Buffer
 	tree, err := jsontree.Parse([]byte(v.Schema))
-	if err != nil || indentation(tree, 0) > 8*serde.MaxSchemaBytes || json.Indent(&out, []byte(v.Schema), "", "  ") != nil {
+	if err != nil || indentation(tree, 0) > 8*schemas.MaxSchemaBytes || json.Indent(&out, []byte(v.Schema), "", "  ") != nil {
 		out.WriteString(v.Schema)
 	}
 	return strings.TrimSpace(out.String()) + "\n"
@@ -141,7 +141,7 @@ func summaries[T any](ctx context.Context, keys []T, get func(context.Context, T
 
 // ByID returns the schema with an id. The registry prefers the context of subject, which may be "".
 // The subject and the version of the result are empty if the registry does not name one.
-func (r *Registry) ByID(ctx context.Context, id serde.ID, subject string) (Version, error) {
+func (r *Registry) ByID(ctx context.Context, id schemas.ID, subject string) (Version, error) {
 	s, path := sr.SubjectSchema{ID: int(id.Number)}, "/schemas/ids/"
 	if id.IsGUID {
 		path, subject = "/schemas/guids/", ""
@@ -161,7 +161,7 @@ func (r *Registry) ByID(ctx context.Context, id serde.ID, subject string) (Versi
 }
 
 // locate returns a version with this id, preferably of subject. For a GUID it also sets number.
-func (r *Registry) locate(ctx context.Context, number *int, id serde.ID, subject string) (sr.SubjectVersion, error) {
+func (r *Registry) locate(ctx context.Context, number *int, id schemas.ID, subject string) (sr.SubjectVersion, error) {
 	if id.IsGUID {
 		found, err := r.api.SchemaIDsByGUID(ctx, id.String())
 		if len(found) == 0 {
@@ -177,20 +177,20 @@ func (r *Registry) locate(ctx context.Context, number *int, id serde.ID, subject
 }
 
 // Parse fetches the references of v, and parses it.
-func (r *Registry) Parse(ctx context.Context, v Version) (*serde.Schema, error) {
+func (r *Registry) Parse(ctx context.Context, v Version) (*schemas.Schema, error) {
 	parsed, _, err := r.parse(ctx, v)
 	return parsed, err
 }
 
 // parse also returns the size of all texts.
-func (r *Registry) parse(ctx context.Context, v Version) (_ *serde.Schema, size int, _ error) {
+func (r *Registry) parse(ctx context.Context, v Version) (_ *schemas.Schema, size int, _ error) {
 	ctx = sr.WithParams(ctx, sr.ShowDeleted)
-	var texts []serde.Reference
+	var texts []schemas.Reference
 	seen := map[sr.SchemaReference]bool{}
 	var collect func(Version) error
 	collect = func(user Version) error {
-		if size += len(user.Schema); size > 4*serde.MaxSchemaBytes || len(seen) > serde.MaxReferences {
-			return serde.ErrTooLarge
+		if size += len(user.Schema); size > 4*schemas.MaxSchemaBytes || len(seen) > schemas.MaxReferences {
+			return schemas.ErrTooLarge
 		}
 		for _, ref := range user.References {
 			if ref.Subject = user.ReferencedSubject(ref); seen[ref] {
@@ -204,14 +204,14 @@ func (r *Registry) parse(ctx context.Context, v Version) (_ *serde.Schema, size 
 			if err := collect(used); err != nil {
 				return err
 			}
-			texts = append(texts, serde.Reference{Name: ref.Name, Text: used.Schema})
+			texts = append(texts, schemas.Reference{Name: ref.Name, Text: used.Schema})
 		}
 		return nil
 	}
 	if err := collect(v); err != nil {
 		return nil, 0, err
 	}
-	parsed, err := serde.Parse(v.Type, v.Schema, texts)
+	parsed, err := schemas.Parse(v.Type, v.Schema, texts)
 	return parsed, size, err
 }
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregorbroker/gregor/protocol/serde"
+	"github.com/gregorbroker/gregor/schemas"
 	"github.com/gregorbroker/gregor/tools/admin/schema"
 	"github.com/gregorbroker/gregor/tools/cli"
 	"github.com/gregorbroker/gregor/tools/cli/command"
@@ -35,10 +35,10 @@ type DecodedRecord struct {
 }
 
 type schemaLabel struct {
-	ID      int32        `json:"id,omitempty"`
-	GUID    string       `json:"guid,omitempty"`
-	Type    serde.Format `json:"type"`
-	Message string       `json:"message,omitempty"`
+	ID      int32          `json:"id,omitempty"`
+	GUID    string         `json:"guid,omitempty"`
+	Type    schemas.Format `json:"type"`
+	Message string         `json:"message,omitempty"`
 }
 
 // JSONDecoded returns the form of a decoded record that is written to JSON. A part that was not decoded is as in Record.
@@ -78,7 +78,7 @@ func (f *flags) whileDecoding(ctx context.Context, read func() error) error {
 	}
 	defer r.Close()
 	open := func(context.Context) (*schema.Registry, error) { return r, nil }
-	f.decoding = &decoding{decoder: schema.Decoder{Open: open, Timeout: f.timeout, Convert: (*serde.Schema).Decode}}
+	f.decoding = &decoding{decoder: schema.Decoder{Open: open, Timeout: f.timeout, Convert: (*schemas.Schema).Decode}}
 	if err := read(); err != nil || f.decoding.failures == 0 {
 		return err
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor/protocol/batch"
-	"github.com/gregorbroker/gregor/protocol/serde"
+	"github.com/gregorbroker/gregor/schemas"
 	"github.com/gregorbroker/gregor/tools/admin/filter"
 	"github.com/gregorbroker/gregor/tools/admin/schema"
 	"github.com/gregorbroker/gregor/tools/human"
@@ -32,7 +32,7 @@ func (f *flags) searchesEncoded(r *kgo.Record) bool {
 	if f.queryIn == "key" {
 		part, data = schema.Key, r.Key
 	}
-	_, _, err := serde.Unframe(data, part.HeaderOf(r))
+	_, _, err := schemas.Unframe(data, part.HeaderOf(r))
 	return data != nil && err == nil && !bytes.HasPrefix(filter.Document(data), []byte("{"))
 }
 

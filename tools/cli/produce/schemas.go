@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregorbroker/gregor/protocol/serde"
+	"github.com/gregorbroker/gregor/schemas"
 	"github.com/gregorbroker/gregor/tools/admin/schema"
 	"github.com/gregorbroker/gregor/tools/cli"
 	"github.com/gregorbroker/gregor/tools/human"
@@ -91,7 +91,7 @@ func (s *partSchema) fromJSON(raw json.RawMessage, from *decodedFrom, problem st
 		return parseContent(raw)
 	case problem != "":
 		return nil, fmt.Errorf("the %v is not decoded; write this line without --%s", s.part, s.flag)
-	case from != nil && s.encoder.Type == serde.Protobuf:
+	case from != nil && s.encoder.Type == schemas.Protobuf:
 		return s.encoder.Encode(raw, cmp.Or(s.message, from.Message))
 	}
 	return s.encode(raw)

@@ -9,7 +9,7 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
-	"github.com/gregorbroker/gregor/protocol/serde"
+	"github.com/gregorbroker/gregor/schemas"
 	"github.com/gregorbroker/gregor/tools/admin/schema"
 )
 
@@ -39,13 +39,13 @@ func (s *schemaRules) set(key, value string) {
 }
 
 // eachID calls f for the validated parts of a record. The id is nil if the part has none.
-func (s schemaRules) eachID(r *kgo.Record, f func(schema.Part, *serde.ID)) {
+func (s schemaRules) eachID(r *kgo.Record, f func(schema.Part, *schemas.ID)) {
 	for i, data := range [...][]byte{schema.Key: r.Key, schema.Value: r.Value} {
 		part := schema.Part(i)
 		if !s.validated[part] || data == nil {
 			continue
 		}
-		if id, _, err := serde.Unframe(data, part.HeaderOf(r)); err == nil {
+		if id, _, err := schemas.Unframe(data, part.HeaderOf(r)); err == nil {
 			f(part, &id)
 		} else {
 			f(part, nil)
@@ -55,7 +55,7 @@ func (s schemaRules) eachID(r *kgo.Record, f func(schema.Part, *serde.ID)) {
 
 // check returns an error if a validated part has no schema id.
 func (s schemaRules) check(r *kgo.Record) (err error) {
-	s.eachID(r, func(part schema.Part, id *serde.ID) {
+	s.eachID(r, func(part schema.Part, id *schemas.ID) {
 		if id == nil && err == nil {
 			err = fmt.Errorf("%w; the topic validates schemas, but the %v has no schema id: name its subject with --%s", kerr.InvalidRecord, part, schemaFlags[part])
 		}
@@ -65,7 +65,7 @@ func (s schemaRules) check(r *kgo.Record) (err error) {
 
 // explain adds the topic's conditions to a broker's INVALID_RECORD for a record that has passed check.
 func (s schemaRules) explain(r *kgo.Record, err error) error {
-	s.eachID(r, func(part schema.Part, id *serde.ID) {
+	s.eachID(r, func(part schema.Part, id *schemas.ID) {
 		subject := fmt.Sprintf("the subject %s-%v", r.Topic, part)
 		switch s.strategy[part] {
 		case configs.RecordNameStrategy:

@@ -10,7 +10,7 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/gregorbroker/gregor/protocol/serde"
+	"github.com/gregorbroker/gregor/schemas"
 	"github.com/gregorbroker/gregor/tools/admin/config"
 	"github.com/gregorbroker/gregor/tools/cli/consume"
 	"github.com/gregorbroker/gregor/tools/console/parts"
@@ -41,7 +41,7 @@ func (p *pages) recordAction(title string, tombstone bool) web.Action {
 func planCopy(r *web.Request, rd *reader, record batch.Record, tombstone bool) (web.Plan, error) {
 	size := int(rd.iterator.Size()) + 16*len(record.Headers) // an empty header is long in JSON
 	if tombstone {
-		record.Headers = slices.DeleteFunc(slices.Clone(record.Headers), func(h batch.Header) bool { return string(h.Key) != serde.KeyHeader }) // readers of the key need it
+		record.Headers = slices.DeleteFunc(slices.Clone(record.Headers), func(h batch.Header) bool { return string(h.Key) != schemas.KeyHeader }) // readers of the key need it
 		if record.Value = nil; len(record.Headers) == 0 {
 			size = len(record.Key)
 		}

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/gregorbroker/gregor/protocol/batch"
-	"github.com/gregorbroker/gregor/protocol/serde"
+	"github.com/gregorbroker/gregor/schemas"
 	"github.com/gregorbroker/gregor/tools/admin/schema"
 	"github.com/gregorbroker/gregor/tools/console/web"
 )
@@ -30,7 +30,7 @@ type decoding struct {
 
 func (p *pages) newDecoder(r *web.Request, timeout time.Duration) *schema.Decoder {
 	limit := r.Site.Fit(maxDecodedBytes, 1_100_000)
-	convert := func(s *serde.Schema, payload serde.Payload) (text []byte, err error) {
+	convert := func(s *schemas.Schema, payload schemas.Payload) (text []byte, err error) {
 		if int64(payload.Len()) <= limit {
 			p.converting <- struct{}{}
 			defer func() { <-p.converting }()
@@ -76,8 +76,8 @@ func exported(d schema.Decoded) schema.Decoded {
 
 // origin says from which schema a key or value was decoded, or why it was not. It is zero for data without a schema id.
 type origin struct {
-	id     serde.ID
-	format serde.Format
+	id     schemas.ID
+	format schemas.Format
 	err    error
 }
 

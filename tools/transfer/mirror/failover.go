@@ -11,7 +11,7 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/protocol/logread"
-	"github.com/gregorbroker/gregor/protocol/serde/subjects"
+	"github.com/gregorbroker/gregor/schemas/subjects"
 	"github.com/gregorbroker/gregor/tools/admin/group"
 	"github.com/gregorbroker/gregor/tools/transfer"
 	"github.com/gregorbroker/gregor/tools/transfer/continuity"
