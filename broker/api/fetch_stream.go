@@ -10,7 +10,7 @@ import (
 	"github.com/gregorbroker/gregor/broker/wait"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/gregorbroker/gregor/protocol/schema/wire"
+	"github.com/gregorbroker/gregor/protocol/msgspec/wire"
 )
 
 // fetchStream is the state of a follower's request that gets responses until the next request arrives.

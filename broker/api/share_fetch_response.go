@@ -8,7 +8,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/frame"
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/gregorbroker/gregor/protocol/schema/wire"
+	"github.com/gregorbroker/gregor/protocol/msgspec/wire"
 	"github.com/gregorbroker/gregor/storage/partlog"
 	"github.com/twmb/franz-go/pkg/kerr"
 )

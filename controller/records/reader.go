@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/gregorbroker/gregor/protocol/schema/wire"
+	"github.com/gregorbroker/gregor/protocol/msgspec/wire"
 )
 
 // Reader parses many records. It reuses one struct and its slices for all partition records,

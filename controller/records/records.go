@@ -12,10 +12,10 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/gregorbroker/gregor/protocol/schema/wire"
+	"github.com/gregorbroker/gregor/protocol/msgspec/wire"
 )
 
-//go:generate go run ../../protocol/schema/gen -in metadata.txt -package records
+//go:generate go run ../../protocol/msgspec/gen -in metadata.txt -package records
 
 // frameVersion is the only version of the frame.
 const frameVersion = 1

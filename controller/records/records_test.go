@@ -8,12 +8,12 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/gregorbroker/gregor/protocol/schema/schematest"
-	"github.com/gregorbroker/gregor/protocol/schema/wire"
+	"github.com/gregorbroker/gregor/protocol/msgspec/spectest"
+	"github.com/gregorbroker/gregor/protocol/msgspec/wire"
 	"pgregory.net/rapid"
 )
 
-func decode(l schematest.Line) (any, []byte, error) {
+func decode(l spectest.Line) (any, []byte, error) {
 	rec, version, err := Parse(l.Bytes)
 	if err != nil {
 		return nil, nil, err
@@ -26,7 +26,7 @@ func decode(l schematest.Line) (any, []byte, error) {
 
 // TestGolden compares every record and version with the bytes of Apache Kafka 4.4.0.
 func TestGolden(t *testing.T) {
-	lines := schematest.Golden(t, "testdata/metadata.golden", decode)
+	lines := spectest.Golden(t, "testdata/metadata.golden", decode)
 	seen := map[string]bool{}
 	for _, l := range lines {
 		seen[fmt.Sprint(l.Bytes[1], l.Version)] = true
@@ -102,7 +102,7 @@ func TestPartitionChangeRoundTrip(t *testing.T) {
 }
 
 func FuzzParse(f *testing.F) {
-	for _, l := range schematest.Golden(f, "testdata/metadata.golden", decode) {
+	for _, l := range spectest.Golden(f, "testdata/metadata.golden", decode) {
 		f.Add(l.Bytes)
 	}
 	f.Fuzz(func(t *testing.T, in []byte) {

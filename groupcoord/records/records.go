@@ -11,10 +11,10 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/gregorbroker/gregor/protocol/schema/wire"
+	"github.com/gregorbroker/gregor/protocol/msgspec/wire"
 )
 
-//go:generate go run ../../protocol/schema/gen -in groups.txt -package records
+//go:generate go run ../../protocol/msgspec/gen -in groups.txt -package records
 
 // ErrUnknown is returned for an unknown record type or version. When the coordinator loads a
 // partition, it skips records of unknown types, so that downgrades work. A record with an unknown

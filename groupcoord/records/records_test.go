@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/gregorbroker/gregor/protocol/schema/schematest"
-	"github.com/gregorbroker/gregor/protocol/schema/wire"
+	"github.com/gregorbroker/gregor/protocol/msgspec/spectest"
+	"github.com/gregorbroker/gregor/protocol/msgspec/wire"
 )
 
 // types maps the Go name of each key to the number of its record type.
@@ -23,7 +23,7 @@ var types = func() map[string]int16 {
 	return out
 }()
 
-func decode(l schematest.Line) (any, []byte, error) {
+func decode(l spectest.Line) (any, []byte, error) {
 	if strings.HasSuffix(l.Name, "Key") {
 		key, err := ParseKey(l.Bytes)
 		if err != nil {
@@ -45,7 +45,7 @@ func decode(l schematest.Line) (any, []byte, error) {
 // TestGolden compares every key and value, in every version, with the bytes of Apache Kafka 4.4.0.
 func TestGolden(t *testing.T) {
 	seen := map[string]bool{}
-	for _, l := range schematest.Golden(t, "testdata/groups.golden", decode) {
+	for _, l := range spectest.Golden(t, "testdata/groups.golden", decode) {
 		seen[fmt.Sprint(l.Name, l.Version)] = true
 	}
 	for name, id := range types {
@@ -88,7 +88,7 @@ func TestErrors(t *testing.T) {
 }
 
 func FuzzRecords(f *testing.F) {
-	for _, l := range schematest.Golden(f, "testdata/groups.golden", decode) {
+	for _, l := range spectest.Golden(f, "testdata/groups.golden", decode) {
 		t := types[strings.TrimSuffix(strings.TrimSuffix(l.Name, "Key"), "Value")+"Key"]
 		f.Add(binary.BigEndian.AppendUint16(nil, uint16(t)), l.Bytes)
 	}

@@ -3,7 +3,7 @@ package sharestate
 import (
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/gregorbroker/gregor/protocol/schema/wire"
+	"github.com/gregorbroker/gregor/protocol/msgspec/wire"
 )
 
 // Due is a record with the time in its header gregor-deliver-at.

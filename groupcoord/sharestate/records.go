@@ -2,7 +2,7 @@ package sharestate
 
 import (
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
-	"github.com/gregorbroker/gregor/protocol/schema/wire"
+	"github.com/gregorbroker/gregor/protocol/msgspec/wire"
 	"github.com/gregorbroker/gregor/protocol/staterecords"
 )
 

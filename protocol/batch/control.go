@@ -3,10 +3,10 @@ package batch
 import (
 	"fmt"
 
-	"github.com/gregorbroker/gregor/protocol/schema/wire"
+	"github.com/gregorbroker/gregor/protocol/msgspec/wire"
 )
 
-//go:generate go run ../schema/gen -in control.txt -package batch -single control_generated.go
+//go:generate go run ../msgspec/gen -in control.txt -package batch -single control_generated.go
 
 // ControlType is the type of a control record, which is the second number in its key:
 //

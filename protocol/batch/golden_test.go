@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/gregorbroker/gregor/protocol/schema/schematest"
+	"github.com/gregorbroker/gregor/protocol/msgspec/spectest"
 )
 
 // goldenBatch is a batch that Apache Kafka 4.3.1 has written, and its content as Kafka reads it.
@@ -130,7 +130,7 @@ func TestGoldenControlMessages(t *testing.T) {
 		"LeaderChangeMessage": ControlLeaderChange, "SnapshotHeaderRecord": ControlSnapshotHeader,
 		"SnapshotFooterRecord": ControlSnapshotFooter, "KRaftVersionRecord": ControlKRaftVersion, "VotersRecord": ControlKRaftVoters,
 	}
-	schematest.Golden(t, "testdata/control.golden", func(l schematest.Line) (any, []byte, error) {
+	spectest.Golden(t, "testdata/control.golden", func(l spectest.Line) (any, []byte, error) {
 		m := NewControlMessage(kafkaNames[l.Name])
 		if err := m.ReadFrom(l.Version, l.Bytes); err != nil {
 			return nil, nil, err

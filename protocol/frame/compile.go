@@ -1,7 +1,7 @@
 package frame
 
 import (
-	"github.com/gregorbroker/gregor/protocol/schema"
+	"github.com/gregorbroker/gregor/protocol/msgspec"
 )
 
 // shape is the structure of a message or struct in one version: the fields in the order of their
@@ -65,7 +65,7 @@ const (
 
 // compile returns the shape of fields in a version. The cost of the shape includes the fields of all
 // versions, because the Go struct has all these fields.
-func compile(fields []schema.Field, version int16, flexible bool) *shape {
+func compile(fields []msgspec.Field, version int16, flexible bool) *shape {
 	s := &shape{fixed: true}
 	if flexible {
 		s.tags = &tagSection{}
@@ -131,7 +131,7 @@ func (o *op) lengthSize() int {
 	return 4
 }
 
-func compileField(f *schema.Field, version int16, flexible bool) op {
+func compileField(f *msgspec.Field, version int16, flexible bool) op {
 	o := op{compact: flexible, nullable: f.Nullable.Has(version)}
 	switch {
 	case f.Base == "struct":
@@ -173,7 +173,7 @@ func scalarCost(kind opKind, size int) int64 {
 }
 
 // fieldCost returns the memory of a field within its struct, in bytes.
-func fieldCost(f *schema.Field, elem *shape) int64 {
+func fieldCost(f *msgspec.Field, elem *shape) int64 {
 	switch {
 	case f.Array || f.Base == "bytes" || f.Base == "records":
 		return costSlice

@@ -9,14 +9,14 @@ import (
 	"testing"
 
 	"github.com/gregorbroker/gregor/protocol/apikey"
-	"github.com/gregorbroker/gregor/protocol/schema"
+	"github.com/gregorbroker/gregor/protocol/msgspec"
 	"github.com/gregorbroker/gregor/tests/rig/racetest"
 	"github.com/gregorbroker/gregor/tests/rig/testseed"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // eachVersion calls fn for every version of every message.
-func eachVersion(fn func(d direction, m *schema.Message, version int16)) {
+func eachVersion(fn func(d direction, m *msgspec.Message, version int16)) {
 	for d := range directions {
 		for _, e := range apikey.All() {
 			if msg := messages().get(d, e.Key); msg != nil {
@@ -42,7 +42,7 @@ func TestTableMatchesDescriptionsAndKmsg(t *testing.T) {
 				t.Errorf("%v: no %s described", e.Key, directionNames[d])
 				continue
 			}
-			if !m.head.Versions.Covers(schema.Range{Min: e.Min, Max: e.Max}) {
+			if !m.head.Versions.Covers(msgspec.Range{Min: e.Min, Max: e.Max}) {
 				t.Errorf("%v: %s described for %v, table has %d-%d", e.Key, directionNames[d], m.head.Versions, e.Min, e.Max)
 			}
 		}
@@ -89,7 +89,7 @@ func TestRandomMessages(t *testing.T) {
 	if testing.Short() {
 		rounds = 5
 	}
-	eachVersion(func(d direction, m *schema.Message, version int16) {
+	eachVersion(func(d direction, m *msgspec.Message, version int16) {
 		for round := range rounds {
 			rnd := rand.New(rand.NewPCG(seed, uint64(round)))
 			body := randomBody(rnd, m, version, round%2 == 1)

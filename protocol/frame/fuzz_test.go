@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/gregorbroker/gregor/protocol/apikey"
-	"github.com/gregorbroker/gregor/protocol/schema"
+	"github.com/gregorbroker/gregor/protocol/msgspec"
 )
 
 // FuzzRequest verifies that no frame causes a panic. A frame that passes the check must decode within
@@ -15,7 +15,7 @@ import (
 // This test covers the class of Kafka's CVE-2026-111108: the length of an array uses up the memory before the login.
 func FuzzRequest(f *testing.F) {
 	rnd := rand.New(rand.NewPCG(1, 2))
-	eachVersion(func(d direction, m *schema.Message, version int16) {
+	eachVersion(func(d direction, m *msgspec.Message, version int16) {
 		if d == request {
 			head := binary.BigEndian.AppendUint16(nil, uint16(m.Key))
 			head = append(binary.BigEndian.AppendUint16(head, uint16(version)), "\x00\x00\x00\x01\xff\xff"...)
@@ -45,7 +45,7 @@ func FuzzRequest(f *testing.F) {
 // FuzzResponse does the checks of FuzzRequest for the responses of brokers and controllers.
 func FuzzResponse(f *testing.F) {
 	rnd := rand.New(rand.NewPCG(3, 4))
-	eachVersion(func(d direction, m *schema.Message, version int16) {
+	eachVersion(func(d direction, m *msgspec.Message, version int16) {
 		if d == response {
 			f.Add(uint8(m.Key), uint8(version), randomBody(rnd, m, version, true))
 		}

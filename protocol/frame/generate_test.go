@@ -4,8 +4,8 @@ import (
 	"encoding/binary"
 	"math/rand/v2"
 
-	"github.com/gregorbroker/gregor/protocol/schema"
-	"github.com/gregorbroker/gregor/protocol/schema/wire"
+	"github.com/gregorbroker/gregor/protocol/msgspec"
+	"github.com/gregorbroker/gregor/protocol/msgspec/wire"
 )
 
 // writer creates random messages from the descriptions in messages.txt. It shares no code with compile
@@ -18,12 +18,12 @@ type writer struct {
 	unknown  bool // add unknown tags
 }
 
-func randomBody(rnd *rand.Rand, m *schema.Message, version int16, unknown bool) []byte {
+func randomBody(rnd *rand.Rand, m *msgspec.Message, version int16, unknown bool) []byte {
 	w := writer{rnd: rnd, version: version, flexible: m.Flexible.Has(version), unknown: unknown}
 	return w.fields(nil, m.Fields)
 }
 
-func (w *writer) fields(dst []byte, fields []schema.Field) []byte {
+func (w *writer) fields(dst []byte, fields []msgspec.Field) []byte {
 	tags := map[uint32][]byte{}
 	for i := range fields {
 		f := &fields[i]
@@ -57,7 +57,7 @@ func (w *writer) fields(dst []byte, fields []schema.Field) []byte {
 }
 
 // has(fields, tag) returns true if one of the fields has this tag in any version.
-func has(fields []schema.Field, tag uint32) bool {
+func has(fields []msgspec.Field, tag uint32) bool {
 	for i := range fields {
 		if fields[i].Tag == int(tag) {
 			return true
@@ -66,14 +66,14 @@ func has(fields []schema.Field, tag uint32) bool {
 	return false
 }
 
-func (w *writer) tagValue(f *schema.Field) []byte {
+func (w *writer) tagValue(f *msgspec.Field) []byte {
 	if f.Base == "struct" && !f.Array && f.Nullable.Has(w.version) {
 		return w.fields([]byte{1}, f.Fields)
 	}
 	return w.value(nil, f)
 }
 
-func (w *writer) value(dst []byte, f *schema.Field) []byte {
+func (w *writer) value(dst []byte, f *msgspec.Field) []byte {
 	null := f.Nullable.Has(w.version) && w.rnd.IntN(3) == 0
 	switch {
 	case f.Array && null:
@@ -92,7 +92,7 @@ func (w *writer) value(dst []byte, f *schema.Field) []byte {
 	return w.scalar(dst, f)
 }
 
-func (w *writer) array(dst []byte, f *schema.Field) []byte {
+func (w *writer) array(dst []byte, f *msgspec.Field) []byte {
 	n := w.rnd.IntN(4)
 	if w.depth > 3 {
 		n = w.rnd.IntN(2)
@@ -110,7 +110,7 @@ func (w *writer) array(dst []byte, f *schema.Field) []byte {
 	return dst
 }
 
-func (w *writer) scalar(dst []byte, f *schema.Field) []byte {
+func (w *writer) scalar(dst []byte, f *msgspec.Field) []byte {
 	b := make([]byte, w.rnd.IntN(40))
 	for i := range b {
 		b[i] = 'a' + byte(w.rnd.IntN(26))

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/gregorbroker/gregor/protocol/apikey"
-	"github.com/gregorbroker/gregor/protocol/schema/wire"
+	"github.com/gregorbroker/gregor/protocol/msgspec/wire"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 

@@ -8,11 +8,11 @@ import (
 	"sync/atomic"
 
 	"github.com/gregorbroker/gregor/protocol/apikey"
-	"github.com/gregorbroker/gregor/protocol/schema"
+	"github.com/gregorbroker/gregor/protocol/msgspec"
 )
 
 // messageText describes every request and response of Kafka 4.4.0. It was generated with
-// protocol/schema/fromkafka.
+// protocol/msgspec/fromkafka.
 //
 //go:embed messages.txt
 var messageText string
@@ -31,7 +31,7 @@ var directionNames = [directions]string{"request", "response"}
 // message is the description of a message, and the shapes of the versions that were used.
 type message struct {
 	text     string
-	head     schema.Message // without fields
+	head     msgspec.Message // without fields
 	versions []atomic.Pointer[shape]
 }
 
@@ -78,8 +78,8 @@ func (c *catalog) add(text string) {
 }
 
 // mustParse parses a part of messageText. It panics on errors; a test parses the whole text.
-func mustParse(text string) schema.Message {
-	m, err := schema.Parse(text)
+func mustParse(text string) msgspec.Message {
+	m, err := msgspec.Parse(text)
 	if err != nil || len(m) != 1 {
 		panic(fmt.Sprintf("frame: messages.txt: %v: %.80q", err, text))
 	}

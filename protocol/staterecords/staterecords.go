@@ -9,10 +9,10 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/gregorbroker/gregor/protocol/schema/wire"
+	"github.com/gregorbroker/gregor/protocol/msgspec/wire"
 )
 
-//go:generate go run ../schema/gen -in staterecords.txt -package staterecords -single records.go
+//go:generate go run ../msgspec/gen -in staterecords.txt -package staterecords -single records.go
 
 // ErrUnknown means that the type or the version of a record is unknown.
 var ErrUnknown = errors.New("unknown record of coordinator state")

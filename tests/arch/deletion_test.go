@@ -10,7 +10,7 @@ import (
 )
 
 // passOnDeletions has the packages that carry out what their callers have decided, or that no node runs.
-var passOnDeletions = []string{"storage/deletion", "storage/vfs", "storage/objects", "node/faultdisk", "protocol/schema/gen", "tests"}
+var passOnDeletions = []string{"storage/deletion", "storage/vfs", "storage/objects", "node/faultdisk", "protocol/msgspec/gen", "tests"}
 
 // withoutReason counts the uses that look like a deletion and need no deletion.Reason.
 var withoutReason = map[string]int{

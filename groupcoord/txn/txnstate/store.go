@@ -7,7 +7,7 @@ import (
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
 	"github.com/gregorbroker/gregor/groupcoord/timer"
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/gregorbroker/gregor/protocol/schema/wire"
+	"github.com/gregorbroker/gregor/protocol/msgspec/wire"
 	"github.com/gregorbroker/gregor/protocol/staterecords"
 	"github.com/twmb/franz-go/pkg/kerr"
 )

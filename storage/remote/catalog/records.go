@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/gregorbroker/gregor/protocol/schema/wire"
+	"github.com/gregorbroker/gregor/protocol/msgspec/wire"
 	"github.com/gregorbroker/gregor/storage/epochs"
 )
 

@@ -75,7 +75,7 @@ func describe(root, release string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	convert := exec.Command("go", append([]string{"run", "./protocol/schema/fromkafka"}, definitions...)...)
+	convert := exec.Command("go", append([]string{"run", "./protocol/msgspec/fromkafka"}, definitions...)...)
 	convert.Dir = root
 	messages, err := output(convert)
 	if err != nil {

@@ -16,17 +16,17 @@ import (
 	groups "github.com/gregorbroker/gregor/groupcoord/records"
 	"github.com/gregorbroker/gregor/internal/lazyregexp"
 	"github.com/gregorbroker/gregor/protocol/batch"
-	"github.com/gregorbroker/gregor/protocol/schema"
+	"github.com/gregorbroker/gregor/protocol/msgspec"
 	"github.com/gregorbroker/gregor/protocol/staterecords"
 	"github.com/gregorbroker/gregor/storage/remote/catalog"
 	"github.com/gregorbroker/gregor/tools/cli/command"
 )
 
 // fieldsByType maps the name of a record's type to the descriptions of its fields.
-var fieldsByType = sync.OnceValue(func() map[string][]schema.Field {
-	out := map[string][]schema.Field{}
+var fieldsByType = sync.OnceValue(func() map[string][]msgspec.Field {
+	out := map[string][]msgspec.Field{}
 	for _, text := range []string{records.Schemas, groups.Schemas, staterecords.Schemas} {
-		messages, _ := schema.Parse(text) // the generator of the records has parsed the same text
+		messages, _ := msgspec.Parse(text) // the generator of the records has parsed the same text
 		for _, m := range messages {
 			out[m.Name] = m.Fields
 		}
@@ -112,7 +112,7 @@ func kafkaJSON(rec any, version int16) string {
 	return w.String()
 }
 
-func (w *jsonWriter) object(v reflect.Value, fields []schema.Field) {
+func (w *jsonWriter) object(v reflect.Value, fields []msgspec.Field) {
 	w.WriteByte('{')
 	comma := ""
 	for i := range fields {
@@ -129,7 +129,7 @@ func (w *jsonWriter) object(v reflect.Value, fields []schema.Field) {
 	w.WriteByte('}')
 }
 
-func isDefault(v reflect.Value, f *schema.Field) bool {
+func isDefault(v reflect.Value, f *msgspec.Field) bool {
 	switch {
 	case f.Default == "null":
 		return v.IsNil()
@@ -143,7 +143,7 @@ func isDefault(v reflect.Value, f *schema.Field) bool {
 	return v.IsZero()
 }
 
-func (w *jsonWriter) value(v reflect.Value, f *schema.Field) {
+func (w *jsonWriter) value(v reflect.Value, f *msgspec.Field) {
 	kind := v.Kind()
 	switch {
 	case (kind == reflect.Pointer || kind == reflect.Slice && f.Nullable.Has(w.version)) && v.IsNil():

@@ -1,5 +1,5 @@
-// Package schema parses descriptions of Kafka messages and records. They have two uses:
-// protocol/frame checks the structure of received messages with them, and protocol/schema/gen
+// Package msgspec parses descriptions of Kafka messages and records. They have two uses:
+// protocol/frame checks the structure of received messages with them, and protocol/msgspec/gen
 // generates the Go code of records from them.
 //
 // A description has one message or field per line. Fields of a struct are indented by two spaces:
@@ -18,7 +18,7 @@
 // tag=N@VERSIONS, and default=VALUE. A "?" after the type means that the field can be null in every
 // version. "[]" before a type means an array. ":Name" after a type is the Go type of a scalar or the
 // name of a struct. A comment documents the line after it.
-package schema
+package msgspec
 
 import (
 	"fmt"

@@ -1,8 +1,8 @@
-// Command fromkafka converts Apache Kafka's message definitions into descriptions for package schema.
+// Command fromkafka converts Apache Kafka's message definitions into descriptions for package msgspec.
 // It leaves out their documentation. The definitions are JSON files, such as those in
 // clients/src/main/resources/common/message. This command wrote protocol/frame/messages.txt:
 //
-//	go run ./protocol/schema/fromkafka $KAFKA/clients/src/main/resources/common/message/*{Request,Response}.json
+//	go run ./protocol/msgspec/fromkafka $KAFKA/clients/src/main/resources/common/message/*{Request,Response}.json
 //
 // The descriptions of records were also converted with fromkafka. Their comments were then added by
 // hand.
@@ -16,7 +16,7 @@ import (
 	"sort"
 	"strings"
 
-	"github.com/gregorbroker/gregor/protocol/schema"
+	"github.com/gregorbroker/gregor/protocol/msgspec"
 )
 
 // definition is the part of a JSON file that determines the encoding.
@@ -84,7 +84,7 @@ func (d *definition) text() string {
 		flexible = "none"
 	}
 	fmt.Fprintf(&b, "%s %d %s %s flexible %s\n", kind, d.key(), d.Name, d.ValidVersions, flexible)
-	valid, err := schema.ParseRange(d.ValidVersions)
+	valid, err := msgspec.ParseRange(d.ValidVersions)
 	if err != nil {
 		panic(err)
 	}
@@ -92,7 +92,7 @@ func (d *definition) text() string {
 	return b.String()
 }
 
-func (d *definition) fields(b *strings.Builder, fields []field, level int, within schema.Range) {
+func (d *definition) fields(b *strings.Builder, fields []field, level int, within msgspec.Range) {
 	for _, f := range fields {
 		if f.Versions == "" {
 			f.Versions = f.TaggedVersions
@@ -108,18 +108,18 @@ func (d *definition) fields(b *strings.Builder, fields []field, level int, withi
 	}
 }
 
-func (f *field) versions(s string, within schema.Range) schema.Range {
+func (f *field) versions(s string, within msgspec.Range) msgspec.Range {
 	if s == "" {
-		return schema.None
+		return msgspec.None
 	}
-	r, err := schema.ParseRange(s)
+	r, err := msgspec.ParseRange(s)
 	if err != nil {
 		panic(err)
 	}
 	return r.Intersect(within)
 }
 
-// baseType returns the type in the notation of package schema. If the type is a struct, baseType also
+// baseType returns the type in the notation of package msgspec. If the type is a struct, baseType also
 // returns its fields.
 func (d *definition) baseType(f field) (string, []field) {
 	array, base := "", f.Type
@@ -138,7 +138,7 @@ func (d *definition) baseType(f field) (string, []field) {
 	return array + "struct:" + base, children
 }
 
-func (f *field) attributes(versions, within schema.Range) string {
+func (f *field) attributes(versions, within msgspec.Range) string {
 	s := ""
 	null := f.versions(f.NullableVersions, versions)
 	switch {

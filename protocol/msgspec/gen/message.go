@@ -4,11 +4,11 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/gregorbroker/gregor/protocol/schema"
+	"github.com/gregorbroker/gregor/protocol/msgspec"
 )
 
 // message writes the structs of a record and then its methods. Inner structs come first.
-func (g *generator) message(m *schema.Message) error {
+func (g *generator) message(m *msgspec.Message) error {
 	s := structure{name: m.Name, doc: m.Doc, fields: m.Fields, versions: m.Versions, flexible: m.Flexible}
 	if err := g.structure(&s); err != nil {
 		return err
@@ -37,8 +37,8 @@ func (g *generator) message(m *schema.Message) error {
 type structure struct {
 	name               string
 	doc                []string
-	fields             []schema.Field
-	versions, flexible schema.Range
+	fields             []msgspec.Field
+	versions, flexible msgspec.Range
 }
 
 func (g *generator) structure(s *structure) error {
@@ -88,7 +88,7 @@ func (s *structure) goFields() string {
 }
 
 // note returns a comment with the versions and the tag of a field.
-func (s *structure) note(f *schema.Field) string {
+func (s *structure) note(f *msgspec.Field) string {
 	var parts []string
 	if f.Versions != s.versions {
 		parts = append(parts, "versions "+f.Versions.String())
@@ -102,11 +102,11 @@ func (s *structure) note(f *schema.Field) string {
 	return strings.Join(parts, ", ")
 }
 
-func nullable(f *schema.Field) bool { return !f.Nullable.Empty() }
+func nullable(f *msgspec.Field) bool { return !f.Nullable.Empty() }
 
 var goTypes = map[string]string{"uuid": "[16]byte", "bytes": "[]byte"}
 
-func scalarType(f *schema.Field) string {
+func scalarType(f *msgspec.Field) string {
 	if f.TypeName != "" {
 		return f.TypeName
 	}
@@ -116,7 +116,7 @@ func scalarType(f *schema.Field) string {
 	return f.Base
 }
 
-func goType(f *schema.Field) string {
+func goType(f *msgspec.Field) string {
 	t := scalarType(f)
 	switch {
 	case f.Array:
@@ -128,7 +128,7 @@ func goType(f *schema.Field) string {
 }
 
 // constant returns the default of a field as Go code, or "" if the default is the zero value.
-func constant(f *schema.Field) string {
+func constant(f *msgspec.Field) string {
 	switch {
 	case f.Default == "null":
 		return ""
@@ -141,7 +141,7 @@ func constant(f *schema.Field) string {
 }
 
 // hasDefaults reports whether a field of the struct has a default that is not the zero value.
-func hasDefaults(fields []schema.Field) bool {
+func hasDefaults(fields []msgspec.Field) bool {
 	for i := range fields {
 		f := &fields[i]
 		if constant(f) != "" || f.Base == "struct" && !f.Array && !nullable(f) && hasDefaults(f.Fields) {

@@ -1,11 +1,11 @@
-// Package schematest compares the encoding of generated records with that of Apache Kafka. A golden
+// Package spectest compares the encoding of generated records with that of Apache Kafka. A golden
 // file has a line for each record, version and variant (default values, all fields set, all fields
 // set to longer values):
 //
 //	<name> <version> <bytes, hex> <the fields as Kafka prints them in JSON, or ->
 //
 // The programs in kafka/ write the golden files for a release of Kafka.
-package schematest
+package spectest
 
 import (
 	"bytes"

@@ -5,7 +5,7 @@ import (
 	"sort"
 	"strings"
 
-	"github.com/gregorbroker/gregor/protocol/schema"
+	"github.com/gregorbroker/gregor/protocol/msgspec"
 )
 
 // compact returns a Go expression that is true if lengths are compact in the version.
@@ -13,7 +13,7 @@ func (s *structure) compact() string { return condition(s.flexible, s.versions) 
 
 // condition returns a Go expression that is true if the version is in the range r. The parameter `all`
 // is the range of all versions that can occur.
-func condition(r, all schema.Range) string {
+func condition(r, all msgspec.Range) string {
 	r = r.Intersect(all)
 	switch {
 	case r == all:
@@ -45,7 +45,7 @@ func (g *generator) writeIf(cond string, body func()) {
 // plain returns the fields that have no tag. s.tagged() returns all other fields, sorted by tag, as
 // Kafka requires. In the descriptions of records, a field has a tag either in all of its versions or
 // in none.
-func (s *structure) plain() (out []*schema.Field) {
+func (s *structure) plain() (out []*msgspec.Field) {
 	for i := range s.fields {
 		if s.fields[i].Tag < 0 {
 			out = append(out, &s.fields[i])
@@ -54,7 +54,7 @@ func (s *structure) plain() (out []*schema.Field) {
 	return out
 }
 
-func (s *structure) tagged() (out []*schema.Field) {
+func (s *structure) tagged() (out []*msgspec.Field) {
 	for i := range s.fields {
 		if s.fields[i].Tag >= 0 {
 			out = append(out, &s.fields[i])
@@ -119,7 +119,7 @@ func (g *generator) appendTags(s *structure) {
 }
 
 // present returns a Go expression that is true if a tagged field differs from its default.
-func (s *structure) present(f *schema.Field) string {
+func (s *structure) present(f *msgspec.Field) string {
 	cond := ""
 	if c := condition(f.Versions, s.versions); c != "true" {
 		cond = c + " && "
@@ -150,7 +150,7 @@ var wireNames = map[string]string{
 	"int64": "Int64", "float64": "Float64", "uuid": "UUID", "string": "String", "bytes": "Bytes",
 }
 
-func (g *generator) appendField(s *structure, f *schema.Field) {
+func (g *generator) appendField(s *structure, f *msgspec.Field) {
 	x, compact := "v."+f.Name, s.compact()
 	switch {
 	case f.Array && nullable(f) && (f.Tag < 0 || f.Default != "null"): // a tagged field whose default is null is only written if it is not null
@@ -177,7 +177,7 @@ func (g *generator) appendField(s *structure, f *schema.Field) {
 	}
 }
 
-func (g *generator) appendArray(f *schema.Field, x, compact string) {
+func (g *generator) appendArray(f *msgspec.Field, x, compact string) {
 	if f.Base != "struct" {
 		g.f("dst = wire.Append%ss(dst, %s, %s)", wireNames[f.Base], x, compact)
 		return
@@ -186,7 +186,7 @@ func (g *generator) appendArray(f *schema.Field, x, compact string) {
 	g.f("for i := range %s {\ndst = %s[i].appendTo(dst, version)\n}", x, x)
 }
 
-func (g *generator) appendSized(f *schema.Field, x, compact string) {
+func (g *generator) appendSized(f *msgspec.Field, x, compact string) {
 	kind := wireNames[f.Base]
 	if nullable(f) {
 		kind = "Nullable" + kind
@@ -241,7 +241,7 @@ func (g *generator) readTags(s *structure) {
 	g.f("default:\nreturn false\n}\nreturn true\n})")
 }
 
-func (g *generator) readField(s *structure, f *schema.Field) {
+func (g *generator) readField(s *structure, f *msgspec.Field) {
 	x, compact, null := "v."+f.Name, s.compact(), nullable(f)
 	kind := wireNames[f.Base]
 	switch {
@@ -271,7 +271,7 @@ func (g *generator) readField(s *structure, f *schema.Field) {
 }
 
 // minSize returns the smallest size of an element in all versions, in bytes.
-func minSize(fields []schema.Field, flexible schema.Range) int {
+func minSize(fields []msgspec.Field, flexible msgspec.Range) int {
 	n := 0
 	for i := range fields {
 		f := &fields[i]
