@@ -144,11 +144,20 @@ func run(q partlog.Query, withAborts bool) outcome {
 	if err == nil && s.Len > 0 {
 		o.end, q.Limit, q.MaxBytes = s.End, s.End, s.Len
 	}
-	again, stillMissing := q.TryRead()
-	again.Release()
-	o.stayCold = stillMissing != nil
+	if !isCached(q) {
+		// Pages that were cached when the load began may have been evicted while it waited for the disk.
+		s, _, _ = q.Load()
+		s.Release()
+		o.stayCold = !isCached(q)
+	}
 	if withAborts && o.end > 0 {
 		_, _ = q.Log.AbortedTxns(nil, q.From, o.end)
 	}
 	return o
+}
+
+func isCached(q partlog.Query) bool {
+	s, err := q.TryRead()
+	s.Release()
+	return err == nil
 }

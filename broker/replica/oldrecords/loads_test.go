@@ -29,6 +29,7 @@ type world struct {
 	blockBytes  int64 // the part of loadedBytes that was read in whole blocks
 	waited      bool  // a read outside of a load has needed the disk
 	loading     bool
+	onMiss      func() // runs before a load reads from the disk
 }
 
 type cachedFile struct {
@@ -54,6 +55,9 @@ func (f cachedFile) Cached(off, n int64) int64 {
 }
 
 func (f cachedFile) Load(off, n int64) {
+	if f.w.onMiss != nil && f.Cached(off, n) < n {
+		f.w.onMiss()
+	}
 	before := f.w.loadedBytes
 	for page := off / pageBytes; page*pageBytes < off+n; page++ {
 		if !f.w.cached[page] {
@@ -259,6 +263,25 @@ func TestRecordsThatAreAlwaysEvictedAreReadFromTheDisk(t *testing.T) {
 			}
 			w.runLoads()
 		}
+	}
+}
+
+// The first records of a load are often cached, because they lie in the block of the load before it.
+func TestRecordsThatAreEvictedDuringTheirLoadAreLoadedAgain(t *testing.T) {
+	w := newWorld(t, 3*vfs.BlockBytes, false, func() int { return 64_000 })
+	from := ids.Offset(0)
+	for len(w.queue) == 0 || from == 0 {
+		w.runLoads()
+		from, _ = w.fetch(from, 1<<20, false)
+	}
+	w.onMiss = func() {
+		w.onMiss = nil
+		clear(w.cached)
+	}
+	w.runLoads()
+	next, _ := w.fetch(from, 1<<20, false)
+	if w.onMiss != nil || next == from || w.waited {
+		t.Errorf("the reader went from %d to %d; evicted: %v, waited: %v", from, next, w.onMiss == nil, w.waited)
 	}
 }
 

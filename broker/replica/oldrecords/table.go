@@ -29,7 +29,7 @@ type outcome struct {
 	ended    bool
 	end      ids.Offset // of the loaded records; 0 if there are none
 	wereCold bool
-	// stayCold means that the records seemed cold directly afterwards too, as on a file system with a cache of its own.
+	// stayCold means that the records seemed cold after two tries, as on a file system with a cache of its own.
 	stayCold bool
 	endedAt  int64 // ms
 }
