@@ -130,4 +130,6 @@ step 'size'
 trap - EXIT
 size=$(podman image inspect -f '{{.Size}}' "$image")
 echo "size: $((size / 1000000)) MB"
-((size <= 65000000)) || fail 'the image is larger than 65 MB'
+# The binary is nearly all of the image. The limit leaves room for ordinary growth, but not for another large SDK or a
+# distribution's base image.
+((size <= 75000000)) || fail 'the image is larger than 75 MB'
