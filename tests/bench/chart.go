@@ -17,7 +17,7 @@ type barGroup struct {
 	figureRef
 }
 
-// charts returns the charts of the page. README.md has the first one too.
+// charts returns the charts of the page.
 func charts() []chart {
 	cpu := func(label, name string) barGroup { return barGroup{label, figureRef{name, "cpu_s_per_gib"}} }
 	return []chart{

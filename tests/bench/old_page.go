@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"math"
 	"slices"
 	"strings"
 )
@@ -26,16 +25,4 @@ func oldTable(rs *results) string {
 		}
 	}
 	return text
-}
-
-var oldHeadlineFigure = figureRef{"old-replicas", "ack_p99_ms"}
-
-// oldHeadline returns the note that follows headlineNotes, or "" if a server was not measured.
-func oldHeadline(rs *results) string {
-	p99 := rs.medians(oldHeadlineFigure.find())
-	if math.IsNaN(p99[kafka] + p99[gregor]) {
-		return ""
-	}
-	return fmt.Sprintf("\n- While new replicas copy [old records](%s#old-records) from a slow disk without a throttle, the p99 of produce latency is %s ms, and Kafka's is %s ms.",
-		pageFile, number(p99[gregor], 3), number(p99[kafka], 3))
 }

@@ -8,8 +8,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-
-	"github.com/gregorbroker/gregor/tests/rig/apache"
 )
 
 // pageText is the page without the figures of a run. Each line that begins with @ is replaced: see pageLine.
@@ -26,6 +24,9 @@ var reportText string
 var causesText string
 
 const pageFile, reportFile = "docs/reference/benchmarks.md", "tests/bench/RESULTS.md"
+
+// figuresBegin and figuresEnd enclose the part of README.md that headlines returns.
+const figuresBegin, figuresEnd = "<!-- figures: go run ./tests/bench -render -->\n", "<!-- end of figures -->\n"
 
 // publish adds a run, which may be nil, to publishedFile. It then writes the page, its charts, the report and the figures
 // of README.md, and prints what needs a person's attention.
@@ -75,13 +76,12 @@ func rendered(rs *results, causes map[string]string, readme string) (map[string]
 	for _, c := range charts() {
 		files["docs/reference/"+c.file()] = c.svg(rs)
 	}
-	const heading = "\n## Figures\n"
-	before, rest, found := strings.Cut(readme, heading)
-	_, after, ends := strings.Cut(rest, "\n## ")
-	if !found || !ends {
-		return nil, fmt.Errorf("README.md has no section %q with another one after it", strings.TrimSpace(heading))
+	before, rest, _ := strings.Cut(readme, figuresBegin)
+	_, after, found := strings.Cut(rest, figuresEnd)
+	if !found {
+		return nil, fmt.Errorf("README.md needs the line %q, and later %q", figuresBegin, figuresEnd)
 	}
-	files["README.md"] = before + heading + headlines(rs) + "\n## " + after
+	files["README.md"] = before + figuresBegin + headlines(rs) + figuresEnd + after
 	return files, nil
 }
 
@@ -194,27 +194,14 @@ var headlineFigures = []struct {
 	figureRef
 	label string
 }{
-	{figureRef{"production", "cpu_pct"}, "Secured cluster: CPU use, relative to one core"},
-	{figureRef{"production", "ack_p99_ms"}, "Secured cluster: produce latency, p99"},
-	{figureRef{"production", "rss_mib"}, "Secured cluster: memory"},
+	{figureRef{"production", "cpu_pct"}, "Three secured nodes under load: CPU use, relative to one core"},
+	{figureRef{"production", "rss_mib"}, "Three secured nodes under load: memory"},
 	{figureRef{"replicated-kill", "broker_ms"}, "Longest write pause after `kill -9` of a broker"},
-	{figureRef{"share", "krec_s"}, "Queue throughput, one consumer"},
-	{figureRef{"mirror-copy-40ms", "MBps"}, "Mirror throughput, 40 ms link"},
 }
 
-const headlineNotes = `- The secured cluster has three nodes with TLS, SCRAM, ACLs and 1,000 partitions. Kafka's nodes use over half of the machine there, which raises their latency.
-- The write pause applies to a killed **process**, whose closed ports the other nodes notice at once. When a whole **machine** dies, the election takes
-  [up to 3 s](docs/guide/clusters.md#faster-failover) with the settings of gregor init or the Helm chart, and 9 to 12 s otherwise.
-  Applications [pause for 5 to 9 s](tests/bench/README.md#a-dead-machine) with the client files of gregor init.
-  With their libraries' default timeouts, they pause for about 30 s in Java and 60 s in librdkafka.
-- The queue is a share group. The mirror copies lz4 batches, and is compared with MirrorMaker 2 of Kafka ` + apache.Version + "."
-
-// headlines returns the text of README's section with figures.
+// headlines returns README's table of figures, and the line that says where they were measured.
 func headlines(rs *results) string {
-	c, refs := charts()[0], []figureRef{oldHeadlineFigure}
-	for _, g := range c.groups {
-		refs = append(refs, g.figureRef)
-	}
+	var refs []figureRef
 	text := fmt.Sprintf("| measurement | Apache Kafka %s | gregor |\n|---|---:|---:|\n", rs.runs[len(rs.runs)-1].Setup.Kafka)
 	for _, h := range headlineFigures {
 		refs = append(refs, h.figureRef)
@@ -223,7 +210,6 @@ func headlines(rs *results) string {
 			text += fmt.Sprintf("| %s (%s) | %s | %s |\n", h.label, r.unit, number(v[kafka], 3), number(v[gregor], 3))
 		}
 	}
-	origin := fmt.Sprintf("Measured %s.\n[Benchmarks](%s) names the run of each figure, the method, the spread, and where Kafka wins.\n\n",
+	return text + fmt.Sprintf("\nMeasured %s. [Benchmarks](%s) describes the method, the longer pause when a machine dies, and where Kafka wins.\n",
 		strings.Join(rs.runs.origins(refs), "; "), pageFile)
-	return origin + text + fmt.Sprintf("\n%s\n\n![%s](docs/reference/%s)\n", headlineNotes+oldHeadline(rs), c.title, c.file())
 }

@@ -122,7 +122,7 @@ func completeRun(t *testing.T) map[string]string {
 			rs.with(m.name, kafka, r.figure, 1, 2, 3).with(m.name, gregor, r.figure, 1, 2, 3)
 		}
 	}
-	files, err := rendered(runs{rs}.merged(), nil, "# Title\n\n## Figures\nold\n\n## Next\ntext\n")
+	files, err := rendered(runs{rs}.merged(), nil, "# Title\n"+figuresBegin+"old\n"+figuresEnd+"text\n")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -186,7 +186,7 @@ func TestEveryMeasurementIsPublished(t *testing.T) {
 			t.Errorf("causes.txt has %s, which is no measurement", name)
 		}
 	}
-	if readme := files["README.md"]; strings.Count(readme, "| 2.00 | 2.00 |\n") != 6 || strings.Contains(readme, "\nold\n") || !strings.HasSuffix(readme, ".svg)\n\n## Next\ntext\n") {
+	if readme := files["README.md"]; strings.Count(readme, "| 2.00 | 2.00 |\n") != 3 || strings.Contains(readme, "\nold\n") || !strings.HasSuffix(readme, figuresEnd+"text\n") {
 		t.Errorf("README.md is\n%s", readme)
 	}
 	for _, c := range charts() {
