@@ -32,10 +32,10 @@ func (m *Manager) Apply(d *image.Delta, img *image.Image) {
 		m.departures.dropLastCopies(local.Leaders, local.Followers, local.Deleted)
 		m.dropCounters(t.Deleted)
 		if len(local.Deleted) > 0 {
-			m.inBackground(m.finishRemovals)
+			m.workers.Schedule(m.finishRemovals)
 		}
 		if led := local.Leaders; len(led) > 0 {
-			m.inBackground(func() { m.saveStartsOfLeaders(led) })
+			m.workers.Schedule(func() { m.saveStartsOfLeaders(led) })
 		}
 		m.assignPartitions(local.Leaders)
 		m.assignPartitions(local.Followers)
@@ -157,21 +157,9 @@ func (n *newLogs) create() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if list := n.list; len(list) > 0 {
-		n.m.inBackground(func() { n.m.createLogs(list) })
+		n.m.workers.Schedule(func() { n.m.createLogs(list) })
 	}
 	n.list, n.started = nil, true
-}
-
-// inBackground runs work on files that a change of the metadata has caused. Close waits for it.
-func (m *Manager) inBackground(work func()) {
-	if m.workers.stopping() {
-		return
-	}
-	m.workers.Add(1)
-	m.opts.Tasks.Go(func() {
-		defer m.workers.Done()
-		work()
-	})
 }
 
 // finishRemovals renames the directories of deleted partitions.

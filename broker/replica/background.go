@@ -19,7 +19,7 @@ func (m *Manager) Start() {
 	if m.opts.DefaultRetention != nil {
 		m.workers.Go(m.awaitDefaultRetention)
 	}
-	m.workers.Go(func() { scrubber{m.Each, m.disks, &m.workers}.run(&m.work.scrubbing) })
+	m.workers.Go(func() { scrubber{m.Each, m.disks, m.workers}.run(&m.work.scrubbing) })
 	if cleanerEnabled(m.broker.Load()) {
 		c := newCleaner(m)
 		m.disks.cleaner.Store(&c.Cleaner)
@@ -38,20 +38,20 @@ func (m *Manager) Start() {
 // StartReplication starts the work that involves other nodes: it watches the followers, reports ISR changes and log
 // directories to the controller, and replaces damaged batches. All of it runs in Options.Tasks.
 func (m *Manager) StartReplication() {
-	m.inBackground(m.watchFollowers)
-	m.inBackground(m.Impairments.watch)
-	m.inBackground(m.Delays.watch)
+	m.workers.Schedule(m.watchFollowers)
+	m.workers.Schedule(m.Impairments.watch)
+	m.workers.Schedule(m.Delays.watch)
 	if m.opts.DialBroker != nil {
-		m.inBackground(m.repairer.run)
+		m.workers.Schedule(m.repairer.run)
 	}
 	if m.opts.Controller != nil {
-		m.inBackground(m.reporter.run)
+		m.workers.Schedule(m.reporter.run)
 	}
 }
 
 // Close stops the background work and ends all leaderships. The logs remain open, see CloseLogs.
 func (m *Manager) Close() {
-	m.workers.cancel()
+	m.workers.Stop()
 	m.fetchers.Close()
 	for _, d := range m.disks.all {
 		d.flushes.close()
@@ -69,7 +69,7 @@ func (m *Manager) maintainLogs() {
 	for failing := false; ; {
 		next := time.NewTimer(m.tick())
 		select {
-		case <-m.workers.stop:
+		case <-m.workers.Stopped():
 			next.Stop()
 			return
 		case <-next.C:
@@ -94,7 +94,7 @@ func (m *Manager) maintainLogs() {
 // watchFollowers calls CheckFollowers until the manager stops. It has its own goroutine, because the periodic work on
 // logs can wait long for a disk.
 func (m *Manager) watchFollowers() {
-	for m.workers.pause(max(time.Duration(m.maxLag.Load())*time.Millisecond/2, time.Second)) {
+	for m.workers.Pause(max(time.Duration(m.maxLag.Load())*time.Millisecond/2, time.Second)) {
 		m.CheckFollowers()
 	}
 }

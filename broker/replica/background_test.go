@@ -333,7 +333,7 @@ func TestScrubAll(t *testing.T) {
 	if _, err := f.WriteAt([]byte{0xff}, 100); err != nil {
 		t.Fatal(err)
 	}
-	scrubber{w.m.Each, w.m.disks, &w.m.workers}.scrubAll(func(time.Duration) bool { return true })
+	scrubber{w.m.Each, w.m.disks, w.m.workers}.scrubAll(func(time.Duration) bool { return true })
 	for name, want := range map[string]int{"a": 0, "b": 1} {
 		if log, _, _ := w.logs.Partition(tp(name, 0)); log.Defects().Count(defects.Damage) != want || log.Err() != nil {
 			t.Errorf("%s: %d damaged places, %v", name, log.Defects().Count(defects.Damage), log.Err())

@@ -28,7 +28,7 @@ type cleaner struct {
 
 	broker          *brokerConfig
 	disks           *Disks
-	workers         *workers
+	workers         *workerGroup
 	log             *zap.Logger
 	clock, requests func() int64 // see Options
 	partition       func(ids.TopicPartition) (*Partition, error)
@@ -36,8 +36,8 @@ type cleaner struct {
 }
 
 func newCleaner(m *Manager) *cleaner {
-	c := &cleaner{broker: &m.broker, disks: m.disks, workers: &m.workers, log: m.log, clock: m.opts.Clock, requests: m.opts.Requests, partition: m.Get, image: m.Image}
-	c.Cleaner = compact.Cleaner{Set: m.opts.Logs, Stable: c.stable, ReplicaBehind: c.replicaBehind, OnFailure: c.logFailure, Stopped: c.workers.stopping,
+	c := &cleaner{broker: &m.broker, disks: m.disks, workers: m.workers, log: m.log, clock: m.opts.Clock, requests: m.opts.Requests, partition: m.Get, image: m.Image}
+	c.Cleaner = compact.Cleaner{Set: m.opts.Logs, Stable: c.stable, ReplicaBehind: c.replicaBehind, OnFailure: c.logFailure, Stopped: c.workers.Stopping,
 		Throttle: &throttle.Throttle{Burst: cleanerSlack, Pause: c.pauseForRate}}
 	return c
 }
@@ -54,7 +54,7 @@ func (c *cleaner) pauseForRate(d time.Duration) bool {
 	if c.Throttle.SetRate(cleanerRate(c.broker.Load())) {
 		return true
 	}
-	goesOn := c.workers.pauseUntil(changed, d)
+	goesOn := c.workers.PauseUntil(changed, d)
 	c.Throttle.SetRate(cleanerRate(c.broker.Load()))
 	return goesOn
 }
@@ -82,7 +82,7 @@ func (c *cleaner) runThread(i int32) {
 		share.SpareRate = spareRequestRate(machine.Cores() - float64(threads))
 		share.LimitFactor = machine.PauseFactor()
 		used := share
-		cleaned, ok := unlessHangs(c.disks, nil, func() bool { return !c.workers.stopping() && c.CleanOne(c.clock(), used) })
+		cleaned, ok := unlessHangs(c.disks, nil, func() bool { return !c.workers.Stopping() && c.CleanOne(c.clock(), used) })
 		if !ok { // the cleaning may wait for a disk that hangs, and keeps its share
 			share = c.cpuShare()
 		}
@@ -90,7 +90,7 @@ func (c *cleaner) runThread(i int32) {
 			continue // the next cleaning uses the current settings
 		}
 		share.Done()
-		if !c.workers.pauseUntil(changed, max(v.Time(prop.LogCleanerBackoffMs, time.Millisecond), time.Millisecond)) {
+		if !c.workers.PauseUntil(changed, max(v.Time(prop.LogCleanerBackoffMs, time.Millisecond), time.Millisecond)) {
 			return
 		}
 	}
@@ -100,7 +100,7 @@ func (c *cleaner) runThread(i int32) {
 // would use one core completely and double the p99 latency of producers
 // (docs/internals/decisions/0006).
 func (c *cleaner) cpuShare() *throttle.DutyCycle {
-	return &throttle.DutyCycle{WorkTime: 300 * time.Microsecond, PauseFactor: 3, HalvePauseAfter: 15 * time.Second, OtherWork: c.requests, Pause: c.workers.pause}
+	return &throttle.DutyCycle{WorkTime: 300 * time.Microsecond, PauseFactor: 3, HalvePauseAfter: 15 * time.Second, OtherWork: c.requests, Pause: c.workers.Pause}
 }
 
 // spareRequestRate returns the requests per second that rarely find all spare cores busy. Each further core also allows a

@@ -112,11 +112,11 @@ func (r *reporter) moved(p *Partition, reg *image.Partition) (ids.DirectoryID, b
 
 // run sends reports until the manager stops.
 func (r *reporter) run() {
-	r.m.opts.Tasks.Sleep(r.m.workers.stop, r.m.caughtUp, 0)
-	if r.m.workers.stopping() {
+	r.m.opts.Tasks.Sleep(r.m.workers.Stopped(), r.m.caughtUp, 0)
+	if r.m.workers.Stopping() {
 		return
 	}
-	ctx, pause := r.m.workers.ctx, time.Duration(0)
+	ctx, pause := r.m.workers.Context(), time.Duration(0)
 	for {
 		if err := r.report(ctx); err == nil {
 			pause = 0

@@ -82,7 +82,7 @@ func unregistered(t *testing.T, l *listener) *world {
 	w.m.opts.Controller, w.m.opts.BrokerEpoch = l, func() int64 { return 7 }
 	w.apply(&records.FeatureLevelRecord{Name: image.MetadataVersionFeature, FeatureLevel: int16(image.LatestMetadataVersion)},
 		&records.RegisterBrokerRecord{BrokerID: 1, BrokerEpoch: 7, LogDirs: []ids.DirectoryID{homeDir}})
-	w.m.inBackground(w.m.reporter.run)
+	w.m.workers.Schedule(w.m.reporter.run)
 	t.Cleanup(w.m.Close)
 	return w
 }

@@ -23,7 +23,7 @@ func (m *Manager) LogConfig(broker *configs.Values) *configs.Values {
 // awaitDefaultRetention updates the logs when the default retention starts, because an idle cluster publishes no image.
 func (m *Manager) awaitDefaultRetention() {
 	select {
-	case <-m.workers.stop:
+	case <-m.workers.Stopped():
 	case <-m.opts.DefaultRetention:
 		m.updateTopicDefaults()
 	}

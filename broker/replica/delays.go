@@ -128,7 +128,7 @@ func (d *Delays) probeTimers(period time.Duration) bool {
 	var timers time.Duration
 	start := now()
 	for timers == 0 || now().Sub(start) < samplePeriod {
-		if !d.m.workers.pause(period) {
+		if !d.m.workers.Pause(period) {
 			return false
 		}
 		timers++
@@ -143,7 +143,7 @@ func (d *Delays) probeFsync() {
 	if disk == nil || disk.Err() != nil || !disk.probing.CompareAndSwap(false, true) {
 		return
 	}
-	d.m.inBackground(func() {
+	d.m.workers.Schedule(func() {
 		defer disk.probing.Store(false)
 		began := d.m.opts.Monotonic()
 		disk.Probe(true)

@@ -28,7 +28,7 @@ func (q *diskQueue) add(m *Manager, maxWorkers int, job func()) {
 	q.jobs = append(q.jobs, job)
 	if q.workers < maxWorkers {
 		q.workers++
-		m.inBackground(q.work)
+		m.workers.Schedule(q.work)
 	}
 }
 

@@ -36,7 +36,7 @@ type Disks struct {
 
 	logs       *logdir.Set
 	broker     *brokerConfig
-	workers    *workers
+	workers    *workerGroup
 	log        *zap.Logger
 	monotonic  func() int64
 	partitions iter.Seq[*Partition]
@@ -44,7 +44,7 @@ type Disks struct {
 }
 
 func newDisks(m *Manager, supervised bool) *Disks {
-	ds := &Disks{supervised: supervised, logs: m.opts.Logs, broker: &m.broker, workers: &m.workers, log: m.log,
+	ds := &Disks{supervised: supervised, logs: m.opts.Logs, broker: &m.broker, workers: m.workers, log: m.log,
 		monotonic: m.opts.Monotonic, partitions: m.Each, report: m.reporter.enqueue}
 	for _, d := range ds.logs.AllDirs() {
 		ds.all = append(ds.all, &disk{Dir: d, refusal: make(chan struct{}, 1)})

@@ -51,8 +51,8 @@ func (p *Partition) flushAsLeader() {
 	p.m.Delays.noteFlush(p)
 	// The records are in the log, so their producers wait.
 	if errors.Is(err, partlog.ErrFileUnavailable) && flushed.Err() == nil {
-		p.m.inBackground(func() {
-			p.m.opts.Tasks.Sleep(p.m.workers.stop, nil, flushRetryDelay)
+		p.m.workers.Schedule(func() {
+			p.m.opts.Tasks.Sleep(p.m.workers.Stopped(), nil, flushRetryDelay)
 			p.m.disks.queueFlush(p, p.flushAsLeader)
 		})
 		return

@@ -58,7 +58,7 @@ func (ds *Disks) watchSpace(d *disk) {
 		if f.update(seen, f.level != partlog.SpaceForAll && d.hasRoom(), ds.monotonic()) {
 			ds.spaceChanged(d, f.level)
 		}
-		if !ds.workers.pauseUntil(d.refusal, spaceInterval) {
+		if !ds.workers.PauseUntil(d.refusal, spaceInterval) {
 			return
 		}
 	}

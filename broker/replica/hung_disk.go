@@ -52,7 +52,7 @@ func (ds *Disks) HungDir() string {
 
 // watchHangs calls checkDisks until the manager stops.
 func (ds *Disks) watchHangs() {
-	for ds.workers.pause(hangInterval) {
+	for ds.workers.Pause(hangInterval) {
 		ds.checkDisks()
 	}
 }

@@ -115,7 +115,7 @@ func (w *Impairments) allowance(follower ids.NodeID, horizonMs int64) *delay.All
 func (w *Impairments) watch() {
 	m := w.m
 	interval := time.Duration(max(m.heartbeats.view.Load().Lease/6, 100)) * time.Millisecond
-	for m.workers.pauseUntil(w.wake, interval) {
+	for m.workers.PauseUntil(w.wake, interval) {
 		hasChanged := w.changed.Swap(false)
 		if hasChanged {
 			m.CheckFollowers()

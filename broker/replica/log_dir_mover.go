@@ -57,7 +57,7 @@ type move struct {
 type mover struct {
 	logs       *logdir.Set
 	broker     *brokerConfig
-	workers    *workers
+	workers    *workerGroup
 	log        *zap.Logger
 	clock      func() int64
 	saveStarts func([]ids.TopicPartition) error
@@ -76,7 +76,7 @@ type mover struct {
 }
 
 func newMover(m *Manager) *mover {
-	return &mover{logs: m.opts.Logs, broker: &m.broker, workers: &m.workers, log: m.log, clock: m.opts.Clock, saveStarts: m.SaveLogStarts,
+	return &mover{logs: m.opts.Logs, broker: &m.broker, workers: m.workers, log: m.log, clock: m.opts.Clock, saveStarts: m.SaveLogStarts,
 		replays: m.replays, caughtUp: m.caughtUp, wake: make(chan struct{}, 1), list: map[*Partition]struct{}{},
 		progress: &m.work.moves, buffers: sync.Pool{New: func() any { return new([]byte) }}}
 }
@@ -85,7 +85,7 @@ func newMover(m *Manager) *mover {
 func (v *mover) enqueue(p *Partition) {
 	v.mu.Lock()
 	v.list[p] = struct{}{}
-	if !v.running && !v.workers.stopping() {
+	if !v.running && !v.workers.Stopping() {
 		v.running = true
 		v.workers.Go(v.run)
 	}
@@ -111,7 +111,7 @@ func (v *mover) takeQueue() (out []*Partition) {
 func (v *mover) run() {
 	for v.replays() { // old metadata may have an earlier topic of the same name, for which the log would become stray
 		select {
-		case <-v.workers.stop:
+		case <-v.workers.Stopped():
 			return
 		case <-v.caughtUp:
 		case <-time.After(movePause / 10): // the registration comes earlier, and has no signal
@@ -119,11 +119,11 @@ func (v *mover) run() {
 	}
 	for {
 		select {
-		case <-v.workers.stop:
+		case <-v.workers.Stopped():
 			return
 		case <-v.wake:
 		}
-		for list := v.takeQueue(); len(list) > 0 && !v.workers.stopping(); list = v.takeQueue() {
+		for list := v.takeQueue(); len(list) > 0 && !v.workers.Stopping(); list = v.takeQueue() {
 			if !v.stepAll(list) {
 				return
 			}
@@ -155,14 +155,14 @@ func (v *mover) stepAll(list []*Partition) bool {
 			}
 		}
 		v.rate.SetRate(float64(v.moveRate()))
-		if !v.workers.pause(min(v.rate.Add(n, time.Now()), moveWait)) {
+		if !v.workers.Pause(min(v.rate.Add(n, time.Now()), moveWait)) {
 			return false
 		}
 	}
 	if !lacksSpace {
 		v.progress.Finish()
 	}
-	return !starved || v.workers.pause(movePause)
+	return !starved || v.workers.Pause(movePause)
 }
 
 // moveRate returns replica.alter.log.dirs.io.max.bytes.per.second.

@@ -54,7 +54,7 @@ func (w *world) openJBOD(l *listener) {
 	m := New(Options{Node: 1, FS: w.fs, Logs: w.logs, Clock: clock, Broker: values, Controller: l,
 		BrokerEpoch: func() int64 { return 7 }})
 	w.m = m
-	m.inBackground(m.reporter.run)
+	m.workers.Schedule(m.reporter.run)
 	w.t.Cleanup(m.Close)
 	if w.n > 0 { // restart with the metadata of the previous process
 		w.m.Apply(replayed(w.t, w.img), w.img)

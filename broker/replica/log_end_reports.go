@@ -95,6 +95,6 @@ func (m *Manager) eachReplicated(f func(*Partition, *image.Partition)) {
 				f(p, reg)
 			}
 		}
-		return !m.workers.stopping()
+		return !m.workers.Stopping()
 	})
 }

@@ -74,7 +74,7 @@ type Manager struct {
 	work       backgroundWork
 	incidents  incidents
 	refused    refusedBatches
-	workers    workers
+	workers    *workerGroup
 	leaving    leavingLogs
 	caughtUp   chan struct{} // closed by MarkStrays, when the metadata has caught up
 
@@ -129,12 +129,15 @@ type topic struct {
 
 // New returns a Manager without partitions. Apply adds them.
 func New(o Options) *Manager {
+	supervised := o.Tasks == nil
 	if o.Monotonic == nil {
 		o.Monotonic = o.Clock
 	}
-	ctx, cancel := context.WithCancel(context.Background())
+	if o.Tasks == nil {
+		o.Tasks = tasks.Goroutines{}
+	}
 	m := &Manager{
-		opts: o, log: o.Logger, workers: workers{ctx: ctx, cancel: cancel, stop: ctx.Done()}, caughtUp: make(chan struct{}),
+		opts: o, log: o.Logger, workers: newWorkerGroup(o.Tasks), caughtUp: make(chan struct{}),
 		leadership: map[string]func(int32, bool, ids.LeaderEpoch){}, watermarks: map[string]func(int32, ids.Offset){},
 		byName: map[string]*topic{}, byID: map[ids.TopicID]*topic{}, tieredLogged: map[string]bool{},
 		throughput: map[ids.TopicID]*topicCounters{},
@@ -150,10 +153,6 @@ func New(o Options) *Manager {
 	m.Delays = newDelays(m)
 	o.Logs.Retired.Waiting.SetStatusSource(m.Deleted.status)
 	o.Logs.Retired.Waiting.SetPolicySource(m.Deleted.mayBeCompacted)
-	if o.Tasks == nil {
-		m.opts.Tasks = tasks.Goroutines{}
-	}
-	m.workers.tasks = m.opts.Tasks
 	if o.BrokerEpoch == nil {
 		m.opts.BrokerEpoch = func() int64 { return -1 }
 		m.registered.Store(true) // this process never registers
@@ -165,7 +164,7 @@ func New(o Options) *Manager {
 	m.fetches.followers = authority.Followers{}
 	m.quotas.configure(o.Broker)
 	m.reporter, m.mover, m.repairer = newReporter(m), newMover(m), newRepairer(m)
-	m.disks = newDisks(m, o.Tasks == nil)
+	m.disks = newDisks(m, supervised)
 	m.queues.disks = m.disks
 	m.defaults.Store(newTopicDefaults(m.LogConfig(o.Broker)))
 	m.image.Store(image.Empty())

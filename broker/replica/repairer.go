@@ -49,14 +49,14 @@ func (p *Partition) requestRepair() { p.m.repairer.enqueue(p) }
 // run repairs the queued partitions until the manager stops.
 func (r *repairer) run() {
 	var failed []*Partition
-	for rounds := 0; !r.m.workers.stopping(); {
+	for rounds := 0; !r.m.workers.Stopping(); {
 		wait := time.Duration(0) // no limit
 		if rounds++; len(failed) > 0 {
 			wait = backoff.Delay(repairPause/4, repairRetry, rounds)
 		} else {
 			rounds = 0
 		}
-		r.m.opts.Tasks.Sleep(r.m.workers.stop, r.wake, wait)
+		r.m.opts.Tasks.Sleep(r.m.workers.Stopped(), r.wake, wait)
 		r.mu.Lock()
 		queue := r.queue
 		r.queue = nil
@@ -68,7 +68,7 @@ func (r *repairer) run() {
 		}
 		r.m.work.repairs.Begin(0)
 		failed = slices.DeleteFunc(queue, func(p *Partition) bool {
-			attempt := repair{ctx: r.m.workers.ctx, p: p, state: &p.integrity}
+			attempt := repair{ctx: r.m.workers.Context(), p: p, state: &p.integrity}
 			done, _ := unlessHangs(r.m.disks, p, attempt.run)
 			if !done {
 				r.m.work.repairs.Fail()
@@ -78,6 +78,6 @@ func (r *repairer) run() {
 		if len(failed) == 0 {
 			r.m.work.repairs.Finish()
 		}
-		r.m.opts.Tasks.Sleep(r.m.workers.stop, nil, repairPause)
+		r.m.opts.Tasks.Sleep(r.m.workers.Stopped(), nil, repairPause)
 	}
 }

@@ -34,14 +34,14 @@ const (
 type scrubber struct {
 	partitions iter.Seq[*Partition]
 	disks      *Disks
-	workers    *workers
+	workers    *workerGroup
 }
 
 func (s scrubber) run(passes *workstate.Tracker) {
-	for wait := scrubFirst; s.workers.pause(wait); {
+	for wait := scrubFirst; s.workers.Pause(wait); {
 		began := time.Now()
 		passes.Begin(scrubEvery)
-		s.scrubAll(s.workers.pause)
+		s.scrubAll(s.workers.Pause)
 		passes.Finish()
 		wait = max(scrubEvery-time.Since(began), scrubFirst)
 	}
@@ -52,7 +52,7 @@ func (s scrubber) run(passes *workstate.Tracker) {
 func (s scrubber) scrubAll(pause func(time.Duration) bool) {
 	pace := throttle.Throttle{Burst: time.Second, Pause: pause}
 	pace.SetRate(scrubRate)
-	spend := func(n int64) bool { return !s.workers.stopping() && pace.Wait(int(n)) }
+	spend := func(n int64) bool { return !s.workers.Stopping() && pace.Wait(int(n)) }
 	for p := range s.partitions {
 		if p.log.Load() == nil && !spend(scrubOpening) {
 			return
@@ -62,7 +62,7 @@ func (s scrubber) scrubAll(pause func(time.Duration) bool) {
 			read, ok := unlessHangs(s.disks, p, func() scrubbed { return p.scrub(from) })
 			at, more = read.next, ok && spend(read.bytes) && read.more
 		}
-		if s.workers.stopping() {
+		if s.workers.Stopping() {
 			return
 		}
 	}

@@ -50,7 +50,7 @@ type strayCandidate struct {
 
 func (r strayRemover) run() {
 	var waiting []*strayCandidate
-	for r.m.workers.pause(strayInterval) {
+	for r.m.workers.Pause(strayInterval) {
 		for _, d := range r.m.disks.all {
 			for _, s := range d.TakeStrayReplicas() {
 				waiting = append(waiting, &strayCandidate{StrayReplica: s})
@@ -80,14 +80,14 @@ func (r strayRemover) inSync(s *strayCandidate) (*image.Topic, *image.Partition)
 // settle reports whether the stray is gone, or must stay for good.
 func (r strayRemover) settle(s *strayCandidate) bool {
 	t, p := r.inSync(s)
-	if p == nil || r.m.opts.Monotonic() < s.due || s.Dir.Err() != nil || r.m.workers.stopping() {
+	if p == nil || r.m.opts.Monotonic() < s.due || s.Dir.Err() != nil || r.m.workers.Stopping() {
 		return false
 	}
 	c := comparison{m: r.m, topic: t, stray: s.StrayReplica}
 	err := c.run(p.Leader)
 	topicNow, now := r.inSync(s)
 	sameLeader := now != nil && topicNow.ID == t.ID && now.LeaderEpoch == p.LeaderEpoch
-	if !sameLeader || r.m.workers.stopping() {
+	if !sameLeader || r.m.workers.Stopping() {
 		return false
 	}
 	var kept string
@@ -139,7 +139,7 @@ func (c *comparison) run(leader ids.NodeID) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := conn.WithSilenceTimeout(c.m.workers.ctx, peerTimeout)
+	ctx, cancel := conn.WithSilenceTimeout(c.m.workers.Context(), peerTimeout)
 	defer cancel()
 	c.leader = leader
 	c.peers = c.m.newPeerReader(c.topic.ID, ids.TopicPartition{Topic: c.topic.Name, Partition: c.stray.Partition})
@@ -273,9 +273,9 @@ func (c *comparison) compare(h segment.Header, stored *io.SectionReader) error {
 
 // fetch reads at least one batch from the offset on, or learns that the leader's log begins after it.
 func (c *comparison) fetch(offset ids.Offset) error {
-	ctx, cancel := conn.WithSilenceTimeout(c.m.workers.ctx, peerTimeout)
+	ctx, cancel := conn.WithSilenceTimeout(c.m.workers.Context(), peerTimeout)
 	defer cancel()
-	for c.m.workers.pause(strayFetchPause) && ctx.Err() == nil {
+	for c.m.workers.Pause(strayFetchPause) && ctx.Err() == nil {
 		got := c.peers.read(ctx, c.leader, offset, strayFetchBytes)
 		err := got.Err
 		if errors.Is(err, kerr.OffsetOutOfRange) || err == nil && got.HighWatermark <= int64(offset) {

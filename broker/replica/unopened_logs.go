@@ -43,7 +43,7 @@ type unopenedLog struct {
 // each round, without disk access.
 func (m *Manager) openUnopenedLogs() {
 	select {
-	case <-m.workers.stop:
+	case <-m.workers.Stopped():
 		return
 	case <-m.caughtUp:
 	}
@@ -54,7 +54,7 @@ func (m *Manager) openUnopenedLogs() {
 			rest, wait = slices.Concat(rest[at:], rest[:at]), openInterval // the next round continues where this one ended
 		}
 		rest = slices.DeleteFunc(rest, func(r unopenedLog) bool { return r.p == nil })
-		if len(rest) > 0 && !m.workers.pause(min(wait, interval)) {
+		if len(rest) > 0 && !m.workers.Pause(min(wait, interval)) {
 			return
 		}
 	}
@@ -77,7 +77,7 @@ func (m *Manager) openNextLogs(rest []unopenedLog) int {
 	began, now, opened := time.Now(), m.opts.Clock(), 0
 	for i := range rest {
 		r := &rest[i]
-		if m.workers.stopping() || opened == maxOpenedAtOnce {
+		if m.workers.Stopping() || opened == maxOpenedAtOnce {
 			return i
 		}
 		isUnopened := r.p != nil && r.p.log.Load() == nil

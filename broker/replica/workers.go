@@ -8,25 +8,52 @@ import (
 	"github.com/gregorbroker/gregor/broker/tasks"
 )
 
-// workers are the goroutines of a Manager and its parts. Close cancels ctx, and waits for them.
-type workers struct {
+// workerGroup is a set of goroutines that stop together.
+type workerGroup struct {
 	sync.WaitGroup
-	tasks  tasks.Scheduler
-	ctx    context.Context
-	cancel context.CancelFunc
-	stop   <-chan struct{} // ctx.Done()
+	scheduler tasks.Scheduler
+	ctx       context.Context
+	cancel    context.CancelFunc
 }
 
-// stopping reports whether Close was called.
-func (w *workers) stopping() bool { return w.ctx.Err() != nil }
+// newWorkerGroup returns an empty group. Schedule and the pauses use the scheduler.
+func newWorkerGroup(scheduler tasks.Scheduler) *workerGroup {
+	ctx, cancel := context.WithCancel(context.Background())
+	return &workerGroup{scheduler: scheduler, ctx: ctx, cancel: cancel}
+}
 
-// pause waits for the duration d. It returns false if the manager stops.
-func (w *workers) pause(d time.Duration) bool { return w.pauseUntil(nil, d) }
-
-// pauseUntil does the same as pause, but returns earlier if the channel `early` is ready.
-func (w *workers) pauseUntil(early <-chan struct{}, d time.Duration) bool {
-	if d > 0 {
-		w.tasks.Sleep(w.stop, early, d)
+// Schedule runs work in the background, unless the group is stopping. Wait waits for it. Unlike Go, it uses the
+// scheduler, so the simulation controls the work.
+func (g *workerGroup) Schedule(work func()) {
+	if g.Stopping() {
+		return
 	}
-	return !w.stopping()
+	g.Add(1)
+	g.scheduler.Go(func() {
+		defer g.Done()
+		work()
+	})
+}
+
+// Stop asks the goroutines to end, and does not wait for them.
+func (g *workerGroup) Stop() { g.cancel() }
+
+// Stopping reports whether Stop was called.
+func (g *workerGroup) Stopping() bool { return g.ctx.Err() != nil }
+
+// Stopped returns a channel that Stop closes.
+func (g *workerGroup) Stopped() <-chan struct{} { return g.ctx.Done() }
+
+// Context returns a context that Stop cancels.
+func (g *workerGroup) Context() context.Context { return g.ctx }
+
+// Pause waits for the duration d. It returns false if the group is stopping.
+func (g *workerGroup) Pause(d time.Duration) bool { return g.PauseUntil(nil, d) }
+
+// PauseUntil does the same as Pause, but returns earlier if the channel `early` is ready.
+func (g *workerGroup) PauseUntil(early <-chan struct{}, d time.Duration) bool {
+	if d > 0 {
+		g.scheduler.Sleep(g.ctx.Done(), early, d)
+	}
+	return !g.Stopping()
 }
