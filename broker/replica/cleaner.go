@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/gregorbroker/gregor/broker/replica/workers"
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/internal/machine"
 	"github.com/gregorbroker/gregor/protocol/configs"
@@ -28,7 +29,7 @@ type cleaner struct {
 
 	broker          *brokerConfig
 	disks           *Disks
-	workers         *workerGroup
+	workers         *workers.Group
 	log             *zap.Logger
 	clock, requests func() int64 // see Options
 	partition       func(ids.TopicPartition) (*Partition, error)

@@ -4,6 +4,7 @@ import (
 	"iter"
 	"sync/atomic"
 
+	"github.com/gregorbroker/gregor/broker/replica/workers"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/compact"
 	"github.com/gregorbroker/gregor/storage/logdir"
@@ -36,7 +37,7 @@ type Disks struct {
 
 	logs       *logdir.Set
 	broker     *brokerConfig
-	workers    *workerGroup
+	workers    *workers.Group
 	log        *zap.Logger
 	monotonic  func() int64
 	partitions iter.Seq[*Partition]

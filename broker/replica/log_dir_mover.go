@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/gregorbroker/gregor/broker/replica/workers"
 	"github.com/gregorbroker/gregor/internal/workstate"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -57,7 +58,7 @@ type move struct {
 type mover struct {
 	logs       *logdir.Set
 	broker     *brokerConfig
-	workers    *workerGroup
+	workers    *workers.Group
 	log        *zap.Logger
 	clock      func() int64
 	saveStarts func([]ids.TopicPartition) error

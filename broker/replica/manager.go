@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/gregorbroker/gregor/broker/replica/authority"
+	"github.com/gregorbroker/gregor/broker/replica/workers"
 	"github.com/gregorbroker/gregor/broker/tasks"
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/internal/bubble"
@@ -74,7 +75,7 @@ type Manager struct {
 	work       backgroundWork
 	incidents  incidents
 	refused    refusedBatches
-	workers    *workerGroup
+	workers    *workers.Group
 	leaving    leavingLogs
 	caughtUp   chan struct{} // closed by MarkStrays, when the metadata has caught up
 
@@ -137,7 +138,7 @@ func New(o Options) *Manager {
 		o.Tasks = tasks.Goroutines{}
 	}
 	m := &Manager{
-		opts: o, log: o.Logger, workers: newWorkerGroup(o.Tasks), caughtUp: make(chan struct{}),
+		opts: o, log: o.Logger, workers: workers.NewGroup(o.Tasks), caughtUp: make(chan struct{}),
 		leadership: map[string]func(int32, bool, ids.LeaderEpoch){}, watermarks: map[string]func(int32, ids.Offset){},
 		byName: map[string]*topic{}, byID: map[ids.TopicID]*topic{}, tieredLogged: map[string]bool{},
 		throughput: map[ids.TopicID]*topicCounters{},

@@ -5,6 +5,7 @@ import (
 	"iter"
 	"time"
 
+	"github.com/gregorbroker/gregor/broker/replica/workers"
 	"github.com/gregorbroker/gregor/internal/workstate"
 	"github.com/gregorbroker/gregor/storage/partlog"
 	"github.com/gregorbroker/gregor/storage/partlog/defects"
@@ -34,7 +35,7 @@ const (
 type scrubber struct {
 	partitions iter.Seq[*Partition]
 	disks      *Disks
-	workers    *workerGroup
+	workers    *workers.Group
 }
 
 func (s scrubber) run(passes *workstate.Tracker) {
