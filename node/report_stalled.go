@@ -96,7 +96,7 @@ func (h *reporter) stalledCompaction() []extensions.StalledWork {
 	if h.n.broker == nil {
 		return nil
 	}
-	errs := h.n.broker.MetricSources().Replicas.Disks().Uncompacted()
+	errs := h.n.broker.MetricSources().Replicas.Uncompacted()
 	if len(errs) == 0 {
 		return nil
 	}

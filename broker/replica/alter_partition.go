@@ -46,7 +46,7 @@ func (p *Partition) proposeISR() *proposal {
 // withdrawISR removes a refused proposal. It does nothing if the partition's registration has changed
 // after the proposal was made.
 func (p *Partition) withdrawISR(refused *proposal) {
-	p.m.queues.runSteps([]step{p.step(func(p *Partition) {
+	p.m.steps.Run([]Step{p.step(func(p *Partition) {
 		hasNewProcess := false
 		p.updateHighWatermark(func(c *core, x *conditions) bool {
 			hasNewProcess = !slices.Equal(c.brokerEpochs(refused.isr), refused.brokerEpochs)

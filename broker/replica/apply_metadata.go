@@ -97,16 +97,16 @@ func (m *Manager) updateTopicDefaults() {
 // assignPartitions applies the registrations of new and changed partitions.
 func (m *Manager) assignPartitions(changed []image.LocalPartition) {
 	withoutLog := newLogs{m: m}
-	steps := make([]step, len(changed))
+	steps := make([]Step, len(changed))
 	for i, l := range changed {
 		served := m.serves(l.Topic.Name)
-		steps[i] = step{key: stepKey{l.Topic.ID, l.Index}, do: func() {
+		steps[i] = Step{Key: replicaKey(l.Topic.ID, l.Index), Do: func() {
 			if t := m.Image().Topics.ByID(l.Topic.ID); t != nil && t.Name == l.Topic.Name { // a late step must not bring back a topic whose name another one has
 				m.assignPartition(m.getOrCreate(l.Topic, l.Index), l.New, served, &withoutLog)
 			}
 		}}
 	}
-	m.queues.runSteps(steps)
+	m.steps.Run(steps)
 	withoutLog.create()
 }
 
@@ -125,7 +125,7 @@ func (m *Manager) assignPartition(p *Partition, reg *image.Partition, served boo
 	m.notifyLeadership(p, t)
 	p.tierChanged()
 	removed := m.resolveDirectory(p, reg)
-	needsDisk := m.disks.separated() && reg.HasLeader() && reg.Leader != m.opts.Node && !p.offline.Load() && p.disk() == nil
+	needsDisk := m.disks.Separated() && reg.HasLeader() && reg.Leader != m.opts.Node && !p.offline.Load() && p.disk() == nil
 	if removed || needsDisk {
 		withoutLog.add(p)
 	}
@@ -173,18 +173,18 @@ func (m *Manager) finishRemovals() {
 
 // createLogs creates empty logs, for partitions whose log directory was removed or must be known.
 func (m *Manager) createLogs(partitions []*Partition) {
-	steps := make([]step, len(partitions))
+	steps := make([]Step, len(partitions))
 	for i, p := range partitions {
 		steps[i] = p.step(func(p *Partition) {
 			if _, err := p.opened(); err != nil && !p.retired.Load() && !errors.Is(err, errWaits) {
 				m.log.Error("Cannot create the log of a partition", zap.Stringer("partition", p.TP()), zap.Error(err))
 			}
-			if m.disks.separated() {
+			if m.disks.Separated() {
 				m.fetchers.Assigned(p)
 			}
 		})
 	}
-	m.queues.runSteps(steps)
+	m.steps.Run(steps)
 }
 
 // resolveDirectory resumes an unfinished move to another log directory. It also handles a partition
@@ -260,15 +260,15 @@ func (m *Manager) getOrCreate(reg *image.Topic, index int32) *Partition {
 
 func (m *Manager) deletePartitions(d *image.Delta, deleted []image.LocalPartition) {
 	m.markLeaving(d, deleted)
-	steps := make([]step, len(deleted))
+	steps := make([]Step, len(deleted))
 	for i, l := range deleted {
 		how := m.departures.departureOf(d, l)
 		m.mu.RLock()
 		t := m.byID[l.Topic.ID]
 		m.mu.RUnlock()
-		steps[i] = step{key: stepKey{l.Topic.ID, l.Index}, do: func() { m.deletePartition(t, l.Topic, l.Index, how) }}
+		steps[i] = Step{Key: replicaKey(l.Topic.ID, l.Index), Do: func() { m.deletePartition(t, l.Topic, l.Index, how) }}
 	}
-	m.queues.runSteps(steps)
+	m.steps.Run(steps)
 }
 
 // deletePartition removes a partition from this broker. finishRemovals deletes its log, or sets it aside.
@@ -323,7 +323,7 @@ func (m *Manager) updateTopicConfig(name string) {
 	c := m.topicConfig(name)
 	was := t.config.Swap(c)
 	m.resolving.Unlock()
-	var steps []step
+	var steps []Step
 	for _, p := range parts {
 		if p == nil {
 			continue
@@ -344,5 +344,5 @@ func (m *Manager) updateTopicConfig(name string) {
 			}
 		}))
 	}
-	m.queues.runSteps(steps)
+	m.steps.Run(steps)
 }

@@ -19,19 +19,16 @@ func (m *Manager) Start() {
 	if m.opts.DefaultRetention != nil {
 		m.workers.Go(m.awaitDefaultRetention)
 	}
-	m.workers.Go(func() { scrubber{m.Each, m.disks, m.workers}.run(&m.work.scrubbing) })
-	if cleanerEnabled(m.broker.Load()) {
-		c := newCleaner(m)
-		m.disks.cleaner.Store(&c.Cleaner)
-		c.startThread()
+	m.workers.Go(m.newScrubber().Run)
+	if CleanerEnabled(m.broker.Load()) {
+		c := m.newCleaner()
+		m.cleaner.Store(c)
+		c.Start()
 	}
 	if m.opts.DialBroker != nil {
 		m.workers.Go(strayRemover{m}.run)
 	}
-	m.workers.Go(m.disks.watchHangs)
-	for _, d := range m.disks.all {
-		m.workers.Go(func() { m.disks.watchSpace(d) })
-	}
+	m.disks.Start()
 	m.StartReplication()
 }
 
@@ -53,10 +50,7 @@ func (m *Manager) StartReplication() {
 func (m *Manager) Close() {
 	m.workers.Stop()
 	m.fetchers.Close()
-	for _, d := range m.disks.all {
-		d.flushes.close()
-		d.loads.close()
-	}
+	m.disks.CloseQueues()
 	m.disks.StopUnlessHung(m.workers.Wait)
 	m.incidents.flush()
 	m.eachStep(nil, func(p *Partition) { p.retire() })

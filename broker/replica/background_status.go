@@ -1,9 +1,6 @@
 package replica
 
-import (
-	"github.com/gregorbroker/gregor/internal/workstate"
-	"github.com/gregorbroker/gregor/storage/compact"
-)
+import "github.com/gregorbroker/gregor/internal/workstate"
 
 // BackgroundStatus is the state of the background work on logs. Failures include those of directories that are offline.
 type BackgroundStatus struct {
@@ -18,7 +15,7 @@ func (m *Manager) Background() BackgroundStatus {
 	w := &m.work
 	s := BackgroundStatus{Checkpoints: w.checkpoints.Status(), Scrubbing: w.scrubbing.Status(),
 		Repairs: w.repairs.Status(), Moves: w.moves.Status()}
-	for _, d := range m.disks.all {
+	for _, d := range m.disks.All() {
 		add := func(sum *workstate.Status, of workstate.Status) {
 			sum.Failures += of.Failures
 			if d.Err() == nil {
@@ -29,13 +26,4 @@ func (m *Manager) Background() BackgroundStatus {
 		add(&s.Flushes, d.Flushes.Status())
 	}
 	return s
-}
-
-// Compaction returns the state of the log cleaner, and the time in ms since its last search for a log. ok is false if
-// the cleaner is turned off, or has not finished a search yet.
-func (m *Manager) Compaction() (s compact.Status, sinceSearchMs int64, ok bool) {
-	if c := m.disks.cleaner.Load(); c != nil {
-		s = c.Status()
-	}
-	return s, max(0, m.opts.Clock()-s.At), s.At != 0
 }

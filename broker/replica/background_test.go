@@ -92,13 +92,13 @@ func TestManagerRunsTheCleaner(t *testing.T) {
 func TestCleanerSettings(t *testing.T) {
 	for key, value := range map[string]string{"log.cleaner.enable": "false", "log.cleaner.threads": "0"} {
 		v, err := configs.Resolve(map[string]string{"node.id": "1", "process.roles": "broker", "controller.listener.names": "C", key: value})
-		if err != nil || cleanerEnabled(v) {
+		if err != nil || CleanerEnabled(v) {
 			t.Error(key, err)
 		}
 	}
 	v, _ := configs.Resolve(map[string]string{"node.id": "1", "process.roles": "broker"})
-	if want := (compact.Limits{MaxKeys: 5033164, MaxSlots: 5592405, Buffer: 262144}); !cleanerEnabled(v) || cleanerLimits(v) != want {
-		t.Error("defaults", cleanerEnabled(v), cleanerLimits(v))
+	if want := (compact.Limits{MaxKeys: 5033164, MaxSlots: 5592405, Buffer: 262144}); !CleanerEnabled(v) || cleanerLimits(v) != want {
+		t.Error("defaults", CleanerEnabled(v), cleanerLimits(v))
 	}
 	v, _ = configs.Resolve(map[string]string{"node.id": "1", "process.roles": "broker", "log.cleaner.threads": "4",
 		"log.cleaner.dedupe.buffer.size": "2400", "log.cleaner.io.buffer.load.factor": "0.5", "log.cleaner.io.buffer.size": "8000"})
@@ -119,9 +119,9 @@ func TestCleanerThreads(t *testing.T) {
 		}
 		w.m.SetBroker(v)
 	}
-	c := newCleaner(w.m)
+	c := w.m.newCleaner()
 	set("1")
-	c.startThread()
+	c.Start()
 	for _, n := range []int32{3, 1, 2} {
 		for set(fmt.Sprint(n)); c.running.Load() != n; {
 			runtime.Gosched()
@@ -141,14 +141,14 @@ func TestCleanerSettingsChangeBetweenCleanings(t *testing.T) {
 		}
 	}
 	var limits []int // the limit of keys during each batch
-	c := newCleaner(w.m)
+	c := w.m.newCleaner()
 	c.Stopped = func() bool {
 		if limits = append(limits, c.Limits.MaxKeys); len(limits) == 1 {
 			w.m.SetBroker(w.m.broker.Load().Overlay(map[string]string{"log.cleaner.dedupe.buffer.size": "2400", "log.cleaner.io.buffer.load.factor": "0.5"}))
 		}
 		return false
 	}
-	c.startThread()
+	c.Start()
 	for _, name := range []string{"a", "b"} {
 		_, dir, _ := w.logs.Partition(tp(name, 0))
 		for dir.CleanerOffset(tp(name, 0)) == 0 {
@@ -333,7 +333,7 @@ func TestScrubAll(t *testing.T) {
 	if _, err := f.WriteAt([]byte{0xff}, 100); err != nil {
 		t.Fatal(err)
 	}
-	scrubber{w.m.Each, w.m.disks, w.m.workers}.scrubAll(func(time.Duration) bool { return true })
+	w.m.newScrubber().ScrubAll(func(time.Duration) bool { return true })
 	for name, want := range map[string]int{"a": 0, "b": 1} {
 		if log, _, _ := w.logs.Partition(tp(name, 0)); log.Defects().Count(defects.Damage) != want || log.Err() != nil {
 			t.Errorf("%s: %d damaged places, %v", name, log.Defects().Count(defects.Damage), log.Err())

@@ -7,12 +7,12 @@ import (
 	"time"
 
 	"github.com/gregorbroker/gregor/broker/replica/workers"
-	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/internal/machine"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/compact"
+	"github.com/gregorbroker/gregor/storage/logdir"
 	"github.com/gregorbroker/gregor/storage/partlog"
 	"github.com/gregorbroker/gregor/storage/throttle"
 	"go.uber.org/zap"
@@ -22,41 +22,54 @@ import (
 // in Kafka.
 const cleanerSlack = 300 * time.Millisecond
 
-// cleaner runs the threads of the log cleaner. Except for the I/O rate, changed settings apply from the next cleaning on.
-type cleaner struct {
-	compact.Cleaner
-	running atomic.Int32
-
-	broker          *brokerConfig
-	disks           *Disks
-	workers         *workers.Group
-	log             *zap.Logger
-	clock, requests func() int64 // see Options
-	partition       func(ids.TopicPartition) (*Partition, error)
-	image           func() *image.Image
+// CleanerOptions configure a Cleaner. All fields except Requests are required.
+type CleanerOptions struct {
+	Logs    *logdir.Set
+	Disks   *Disks
+	Workers *workers.Group
+	Log     *zap.Logger
+	Clock   func() int64 // ms since 1970
+	// Config returns the broker's current configuration. ConfigChanged returns a channel that its next change closes.
+	Config        func() *configs.Values
+	ConfigChanged func() <-chan struct{}
+	// Requests returns the number of client requests so far; see throttle.DutyCycle.OtherWork.
+	Requests func() int64
+	// Stable and ReplicaBehind are the fields of compact.Cleaner.
+	Stable        func(ids.TopicPartition) (ids.Offset, bool)
+	ReplicaBehind func(ids.TopicPartition) bool
 }
 
-func newCleaner(m *Manager) *cleaner {
-	c := &cleaner{broker: &m.broker, disks: m.disks, workers: m.workers, log: m.log, clock: m.opts.Clock, requests: m.opts.Requests, partition: m.Get, image: m.Image}
-	c.Cleaner = compact.Cleaner{Set: m.opts.Logs, Stable: c.stable, ReplicaBehind: c.replicaBehind, OnFailure: c.logFailure, Stopped: c.workers.Stopping,
-		Throttle: &throttle.Throttle{Burst: cleanerSlack, Pause: c.pauseForRate}}
+// Cleaner runs the threads of the log cleaner. Except for the I/O rate, changed settings apply from the next cleaning.
+type Cleaner struct {
+	compact.Cleaner
+	opts    CleanerOptions
+	running atomic.Int32
+}
+
+// NewCleaner returns a Cleaner without threads.
+func NewCleaner(o CleanerOptions) *Cleaner {
+	c := &Cleaner{opts: o}
+	c.Cleaner = compact.Cleaner{Set: o.Logs, Stable: o.Stable, ReplicaBehind: o.ReplicaBehind, OnFailure: c.logFailure,
+		Stopped: o.Workers.Stopping, Throttle: &throttle.Throttle{Burst: cleanerSlack, Pause: c.pauseForRate}}
 	return c
 }
 
-// startThread starts another thread. The first thread starts the others.
-func (c *cleaner) startThread() {
+// Start starts the first thread, which starts the others. They end when the workers stop.
+func (c *Cleaner) Start() { c.startThread() }
+
+func (c *Cleaner) startThread() {
 	i := c.running.Add(1) - 1
-	c.workers.Go(func() { c.runThread(i) })
+	c.opts.Workers.Go(func() { c.runThread(i) })
 }
 
 // pauseForRate waits for the limit of the I/O rate. A changed rate ends the pause.
-func (c *cleaner) pauseForRate(d time.Duration) bool {
-	changed := *c.broker.changed.Load() // before the rate is read, so that no change is missed
-	if c.Throttle.SetRate(cleanerRate(c.broker.Load())) {
+func (c *Cleaner) pauseForRate(d time.Duration) bool {
+	changed := c.opts.ConfigChanged() // before the rate is read, so that no change is missed
+	if c.Throttle.SetRate(cleanerRate(c.opts.Config())) {
 		return true
 	}
-	goesOn := c.workers.PauseUntil(changed, d)
-	c.Throttle.SetRate(cleanerRate(c.broker.Load()))
+	goesOn := c.opts.Workers.PauseUntil(changed, d)
+	c.Throttle.SetRate(cleanerRate(c.opts.Config()))
 	return goesOn
 }
 
@@ -65,11 +78,11 @@ func cleanerRate(v *configs.Values) float64 { return v.Double(prop.LogCleanerIOM
 // runThread compacts logs until no log is dirty enough, and then waits for log.cleaner.backoff.ms,
 // or until the configuration changes. i is the index of the thread. The thread ends when the manager
 // stops, or when log.cleaner.threads is lowered to i or less.
-func (c *cleaner) runThread(i int32) {
+func (c *Cleaner) runThread(i int32) {
 	share := c.cpuShare()
 	for {
-		changed := *c.broker.changed.Load()
-		v := c.broker.Load()
+		changed := c.opts.ConfigChanged()
+		v := c.opts.Config()
 		threads := cleanerThreads(v)
 		if i > 0 && i >= threads {
 			c.running.Add(-1) // the thread with the highest index ends first
@@ -83,7 +96,9 @@ func (c *cleaner) runThread(i int32) {
 		share.SpareRate = spareRequestRate(machine.Cores() - float64(threads))
 		share.LimitFactor = machine.PauseFactor()
 		used := share
-		cleaned, ok := unlessHangs(c.disks, nil, func() bool { return !c.workers.Stopping() && c.CleanOne(c.clock(), used) })
+		cleaned, ok := UnlessHangs(c.opts.Disks, func() bool {
+			return !c.opts.Workers.Stopping() && c.CleanOne(c.opts.Clock(), used)
+		})
 		if !ok { // the cleaning may wait for a disk that hangs, and keeps its share
 			share = c.cpuShare()
 		}
@@ -91,7 +106,8 @@ func (c *cleaner) runThread(i int32) {
 			continue // the next cleaning uses the current settings
 		}
 		share.Done()
-		if !c.workers.PauseUntil(changed, max(v.Time(prop.LogCleanerBackoffMs, time.Millisecond), time.Millisecond)) {
+		backoff := max(v.Time(prop.LogCleanerBackoffMs, time.Millisecond), time.Millisecond)
+		if !c.opts.Workers.PauseUntil(changed, backoff) {
 			return
 		}
 	}
@@ -100,8 +116,9 @@ func (c *cleaner) runThread(i int32) {
 // cpuShare returns the limit of a cleaner thread's CPU time. A cleaning without pauses
 // would use one core completely and double the p99 latency of producers
 // (docs/internals/decisions/0006).
-func (c *cleaner) cpuShare() *throttle.DutyCycle {
-	return &throttle.DutyCycle{WorkTime: 300 * time.Microsecond, PauseFactor: 3, HalvePauseAfter: 15 * time.Second, OtherWork: c.requests, Pause: c.workers.Pause}
+func (c *Cleaner) cpuShare() *throttle.DutyCycle {
+	return &throttle.DutyCycle{WorkTime: 300 * time.Microsecond, PauseFactor: 3, HalvePauseAfter: 15 * time.Second,
+		OtherWork: c.opts.Requests, Pause: c.opts.Workers.Pause}
 }
 
 // spareRequestRate returns the requests per second that rarely find all spare cores busy. Each further core also allows a
@@ -113,8 +130,8 @@ func spareRequestRate(spareCores float64) int64 {
 
 func cleanerThreads(v *configs.Values) int32 { return max(v.Int(prop.LogCleanerThreads), 1) }
 
-// cleanerEnabled reports whether the configuration enables the log cleaner.
-func cleanerEnabled(v *configs.Values) bool {
+// CleanerEnabled reports whether the configuration enables the log cleaner.
+func CleanerEnabled(v *configs.Values) bool {
 	return v.Bool(prop.LogCleanerEnable) && v.Int(prop.LogCleanerThreads) > 0
 }
 
@@ -131,38 +148,12 @@ func cleanerLimits(v *configs.Values) compact.Limits {
 	}
 }
 
-// stable returns the last stable offset of a partition. Records after it belong to open
-// transactions and must not be compacted. ok is false if the log is not open or is moving
-// to another directory.
-func (c *cleaner) stable(tp ids.TopicPartition) (ids.Offset, bool) {
-	p, err := c.partition(tp)
-	if err != nil || p.log.Load() == nil || p.isMoving() {
-		return 0, false
-	}
-	return p.LastStable(), true
-}
-
-// replicaBehind reports whether a replica of the partition is outside the ISR. Followers use it too, because they may
-// become the leader from which that replica catches up.
-func (c *cleaner) replicaBehind(tp ids.TopicPartition) bool {
-	reg := c.image().Topics.Partition(tp)
-	return reg == nil || len(reg.ISR) < len(reg.Replicas)
-}
-
 // logFailure logs that a log can no longer be compacted.
-func (c *cleaner) logFailure(tp ids.TopicPartition, err error) {
+func (c *Cleaner) logFailure(tp ids.TopicPartition, err error) {
 	if errors.Is(err, partlog.ErrCorrupt) {
-		c.log.Error("The log is not compacted until its damaged batch is repaired", zap.Stringer("partition", tp), zap.Error(err))
+		c.opts.Log.Error("The log is not compacted until its damaged batch is repaired", zap.Stringer("partition", tp), zap.Error(err))
 		return
 	}
-	c.log.Error("The log cannot be compacted and grows until the broker is restarted; all other logs are compacted as before",
+	c.opts.Log.Error("The log cannot be compacted and grows until the broker is restarted; all other logs are compacted as before",
 		zap.Stringer("partition", tp), zap.Error(err))
-}
-
-// Uncompacted returns an error for each log that the cleaner has given up.
-func (ds *Disks) Uncompacted() []error {
-	if c := ds.cleaner.Load(); c != nil {
-		return c.Abandoned()
-	}
-	return nil
 }

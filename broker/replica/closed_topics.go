@@ -82,7 +82,7 @@ func (s *mirrorSource) checkCopy(tag *string, c *partlog.Config) error {
 // ApplyMirrorSources closes and opens topics. It must be called before Apply, and before clients see the image. It
 // waits for the appends that have read a former value, unless their disk is stalled.
 func (m *Manager) ApplyMirrorSources(d *image.Delta, img *image.Image) {
-	var steps []step
+	var steps []Step
 	m.mu.Lock()
 	m.sources = img.Configs
 	if c := d.Configs(); c != nil {
@@ -95,11 +95,11 @@ func (m *Manager) ApplyMirrorSources(d *image.Delta, img *image.Image) {
 		}
 	}
 	m.mu.Unlock()
-	m.queues.runSteps(steps)
+	m.steps.Run(steps)
 }
 
 // changeSource returns the steps that wait for the running appends. Callers hold Manager.mu.
-func (t *topic) changeSource(value string) (steps []step) {
+func (t *topic) changeSource(value string) (steps []Step) {
 	s, was := &t.source, t.source.get()
 	if value == was {
 		return nil

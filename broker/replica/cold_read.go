@@ -10,9 +10,6 @@ import (
 	"github.com/gregorbroker/gregor/storage/partlog"
 )
 
-// maxParallelLoads is the number of loads that run at a time on one disk.
-const maxParallelLoads = 4
-
 // coldReads applies ReadOptions.SkipCold to the reads of one partition. It is the oldrecords.Host of its loads.
 type coldReads struct {
 	p      *Partition
@@ -59,7 +56,7 @@ func (p *Partition) LoadsPerReader(perResponse int) int {
 }
 
 // diskIsIdle allows for the load that has woken the reader, which may still count as running.
-func (c *coldReads) diskIsIdle() bool { return c.p.m.disks.queuesOf(c.p).loads.running() <= 1 }
+func (c *coldReads) diskIsIdle() bool { return c.p.queueDisk().RunningLoads() <= 1 }
 
 func (c *coldReads) startLoad(isolation Isolation, from ids.Offset, maxBytes int) {
 	if log := c.p.log.Load(); log != nil {
@@ -72,9 +69,7 @@ func (c *coldReads) startLoad(isolation Isolation, from ids.Offset, maxBytes int
 func (c *coldReads) Now() int64 { return c.p.m.opts.Monotonic() }
 
 // Enqueue implements oldrecords.Host.
-func (c *coldReads) Enqueue(load func()) {
-	c.p.m.disks.queuesOf(c.p).loads.add(c.p.m, maxParallelLoads, load)
-}
+func (c *coldReads) Enqueue(load func()) { c.p.queueDisk().QueueLoad(load) }
 
 // Loaded wakes the reads that wait for a load, or for a download from remote storage.
 func (c *coldReads) Loaded() {

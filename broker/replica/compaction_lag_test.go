@@ -24,7 +24,7 @@ func TestMaxCompactionLag(t *testing.T) {
 			})
 		}
 	}
-	c := compact.Cleaner{Set: w.logs, Stable: newCleaner(w.m).stable}
+	c := compact.Cleaner{Set: w.logs, Stable: w.m.compactionLimit}
 	round := func(what string, at int64, want bool) {
 		t.Helper()
 		if got := c.CleanOne(at, nil); got != want {

@@ -27,7 +27,7 @@ const (
 type Delays struct {
 	m        *Manager
 	quickest [len(extensions.Probes{})]delay.Quickest
-	flushed  atomic.Pointer[disk] // has had a flush for producers since its last probe
+	flushed  atomic.Pointer[Disk] // has had a flush for producers since its last probe
 	latest   atomic.Pointer[DelayResults]
 
 	// Only watch uses these fields, and the windows of the followers.
@@ -140,11 +140,11 @@ func (d *Delays) probeTimers(period time.Duration) bool {
 // probeFsync does not wait for the disk. The flushes themselves are no probe, because their sizes differ.
 func (d *Delays) probeFsync() {
 	disk := d.flushed.Swap(nil)
-	if disk == nil || disk.Err() != nil || !disk.probing.CompareAndSwap(false, true) {
+	if disk == nil || disk.Err() != nil || !disk.BeginProbe() {
 		return
 	}
 	d.m.workers.Schedule(func() {
-		defer disk.probing.Store(false)
+		defer disk.EndProbe()
 		began := d.m.opts.Monotonic()
 		disk.Probe(true)
 		d.quickest[extensions.FsyncProbe].Add(d.m.opts.Monotonic() - began)

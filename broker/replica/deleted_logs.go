@@ -80,7 +80,7 @@ func (x DeletedLogs) review() {
 	if !x.m.hasCaughtUp() {
 		return
 	}
-	var steps []step
+	var steps []Step
 	for _, key := range x.m.opts.Logs.Retired.Waiting.Review() {
 		if p, err := x.m.GetByID(key.Topic, key.Partition); err == nil && !errors.Is(p.refusal(), ErrOffline) {
 			steps = append(steps, p.step(func(p *Partition) {
@@ -90,7 +90,7 @@ func (x DeletedLogs) review() {
 			}))
 		}
 	}
-	x.m.queues.runSteps(steps)
+	x.m.steps.Run(steps)
 }
 
 // Describe lists all deleted topics if the id is zero. Otherwise it examines the logs of that topic.
@@ -116,7 +116,7 @@ func (x DeletedLogs) Describe(id ids.TopicID) extensions.DeletedReport {
 		if held != nil {
 			r.Held = held.Error()
 		}
-		r.Copies, _ = unlessHangs(x.m.disks, nil, func() []*logdir.Copy { return x.m.opts.Logs.Retired.Waiting.Examine(id, t.Partitions) })
+		r.Copies, _ = UnlessHangs(x.m.disks, func() []*logdir.Copy { return x.m.opts.Logs.Retired.Waiting.Examine(id, t.Partitions) })
 	}
 	return r
 }

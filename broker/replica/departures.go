@@ -20,10 +20,10 @@ import (
 // and gives up all folders that are not its own when it has caught up (Manager.MarkStrays).
 type departures struct {
 	m *Manager
-	// lastCopies has the stepKey of each replica for which retired.Departure.LastCopy holds.
+	// lastCopies has the replicaKey of each replica for which retired.Departure.LastCopy holds.
 	lastCopies sync.Map
 	// leaderless has the replicas for which outdatedReplicas waits for a leader. Only Apply uses it.
-	leaderless map[stepKey]bool
+	leaderless map[ids.TopicIDPartition]bool
 }
 
 // departure is what a Partition keeps of its retired.Departure until it gives up its log.
@@ -99,7 +99,7 @@ func (x *departures) removeLog(p *Partition) {
 }
 
 func (x *departures) isLastCopy(topic ids.TopicID, index int32) bool {
-	_, found := x.lastCopies.Load(stepKey{topic, index})
+	_, found := x.lastCopies.Load(replicaKey(topic, index))
 	return found
 }
 
@@ -108,7 +108,7 @@ func (x *departures) addLastCopies(d *image.Delta, img *image.Image) {
 	self := x.m.opts.Node
 	for _, e := range d.UncleanElections() {
 		if slices.Contains(e.Replicas, self) {
-			x.lastCopies.Store(stepKey{e.ID, e.Index}, nil)
+			x.lastCopies.Store(replicaKey(e.ID, e.Index), nil)
 		}
 	}
 	if !d.IsSnapshot() {
@@ -117,7 +117,7 @@ func (x *departures) addLastCopies(d *image.Delta, img *image.Image) {
 	img.Topics.Each(func(t *image.Topic) bool {
 		for i, p := range t.Partitions {
 			if p.Has(self) && !slices.Contains(p.ISR, self) {
-				x.lastCopies.Store(stepKey{t.ID, int32(i)}, nil)
+				x.lastCopies.Store(replicaKey(t.ID, int32(i)), nil)
 			}
 		}
 		return true
@@ -132,7 +132,7 @@ func (x *departures) dropLastCopies(changed ...[]image.LocalPartition) {
 		for _, l := range list {
 			left := l.New == nil || !replays && !l.New.Has(self)
 			if left || slices.Contains(l.New.ISR, self) {
-				x.lastCopies.Delete(stepKey{l.Topic.ID, l.Index})
+				x.lastCopies.Delete(replicaKey(l.Topic.ID, l.Index))
 			}
 		}
 	}

@@ -45,8 +45,8 @@ func (m *Manager) LogDirs(wanted map[ids.TopicPartition]bool) []LogDir {
 		}
 	}
 	var out []LogDir
-	for _, d := range m.disks.all {
-		if d.Err() != nil || d.hangs.Load() {
+	for _, d := range m.disks.All() {
+		if d.Err() != nil || d.Hangs() {
 			out = append(out, LogDir{Path: d.Path, Offline: true, Total: -1, Free: -1})
 			continue
 		}
@@ -78,14 +78,14 @@ func (p *Partition) describe(byID map[ids.DirectoryID][]LogDirPartition) {
 
 // MissingRecords returns the records that the log directories lack although nobody has deleted them, by path.
 func (m *Manager) MissingRecords() map[string][]logdir.Loss {
-	open, out := map[*disk][]logdir.Loss{}, map[string][]logdir.Loss{}
+	open, out := map[*Disk][]logdir.Loss{}, map[string][]logdir.Loss{}
 	for p := range m.Each {
-		if log, d := p.log.Load(), p.home.Load(); log != nil && d != nil && !d.hangs.Load() {
+		if log, d := p.log.Load(), p.home.Load(); log != nil && d != nil && !d.Hangs() {
 			open[d] = append(open[d], p.integrity.findings(log)...)
 		}
 	}
-	for _, d := range m.disks.all {
-		if d.Err() == nil && !d.hangs.Load() {
+	for _, d := range m.disks.All() {
+		if d.Err() == nil && !d.Hangs() {
 			out[d.Path] = append(open[d], d.Losses()...)
 		}
 	}

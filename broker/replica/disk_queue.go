@@ -1,6 +1,26 @@
 package replica
 
-import "sync"
+import (
+	"sync"
+
+	"github.com/gregorbroker/gregor/broker/replica/workers"
+)
+
+// MaxParallelFlushes is the number of flushes that run at a time on one disk. The kernel combines their commits of the
+// journal and their flushes of the disk's cache. Each of them occupies a thread.
+const MaxParallelFlushes = 32
+
+// maxParallelLoads is the number of loads that run at a time on one disk.
+const maxParallelLoads = 4
+
+// QueueFlush runs a job in the background, together with the other flushes of the disk.
+func (d *Disk) QueueFlush(job func()) { d.flushes.add(d.workers, MaxParallelFlushes, job) }
+
+// QueueLoad runs a job in the background that reads old records into the page cache.
+func (d *Disk) QueueLoad(job func()) { d.loads.add(d.workers, maxParallelLoads, job) }
+
+// RunningLoads returns the number of jobs of QueueLoad that have a goroutine.
+func (d *Disk) RunningLoads() int { return d.loads.running() }
 
 // diskQueue has the jobs of one kind that wait for a disk. It has no goroutine while it is empty.
 type diskQueue struct {
@@ -10,16 +30,8 @@ type diskQueue struct {
 	closed  bool
 }
 
-// queuesOf returns the disk whose queues run the jobs of the partition's open log.
-func (ds *Disks) queuesOf(p *Partition) *disk {
-	if d := p.home.Load(); d != nil {
-		return d
-	}
-	return ds.all[0] // a directory without an id
-}
-
 // add runs a job in the background, on one of at most maxWorkers goroutines. The job is dropped if the manager stops.
-func (q *diskQueue) add(m *Manager, maxWorkers int, job func()) {
+func (q *diskQueue) add(group *workers.Group, maxWorkers int, job func()) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.closed {
@@ -28,7 +40,7 @@ func (q *diskQueue) add(m *Manager, maxWorkers int, job func()) {
 	q.jobs = append(q.jobs, job)
 	if q.workers < maxWorkers {
 		q.workers++
-		m.workers.Schedule(q.work)
+		group.Schedule(q.work)
 	}
 }
 

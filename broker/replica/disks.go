@@ -1,18 +1,18 @@
 package replica
 
 import (
-	"iter"
 	"sync/atomic"
 
 	"github.com/gregorbroker/gregor/broker/replica/workers"
+	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/gregorbroker/gregor/storage/compact"
 	"github.com/gregorbroker/gregor/storage/logdir"
+	"github.com/gregorbroker/gregor/storage/partlog"
 	"go.uber.org/zap"
 )
 
-// disk is the state that this package keeps about one log directory.
-type disk struct {
+// Disk is a log directory with its health and its queues of background I/O.
+type Disk struct {
 	*logdir.Dir
 	level atomic.Int32 // the partlog.SpaceLevel according to which replicas step aside; see watchSpace
 	// refused is the highest level that a refused append has shown since watchSpace last looked, and refusedBytes is
@@ -22,72 +22,72 @@ type disk struct {
 	refusal      chan struct{}
 
 	flushes, loads diskQueue
+	workers        *workers.Group
 
 	hangs     atomic.Bool  // see hung_disk.go
 	probing   atomic.Bool  // a probe has not returned yet
 	stalledAt atomic.Int64 // time at which appends or reads were last seen to stall, in ms; 0 for never
 }
 
-// Disks watches the log directories for disks that hang (hung_disk.go) or are full (full_disk.go).
-type Disks struct {
-	all []*disk // in the order of log.dirs
-	// supervised is false in the simulation, which has no disks that hang and must schedule all goroutines itself.
-	supervised bool
-	cleaner    atomic.Pointer[compact.Cleaner] // nil until it has started
-
-	logs       *logdir.Set
-	broker     *brokerConfig
-	workers    *workers.Group
-	log        *zap.Logger
-	monotonic  func() int64
-	partitions iter.Seq[*Partition]
-	report     func(*Partition) // queues a report to the controller
+// DiskOptions configure a Disks. All fields are required.
+type DiskOptions struct {
+	Logs      *logdir.Set
+	Config    func() *configs.Values // the broker's current configuration
+	Monotonic func() int64           // ms
+	Workers   *workers.Group
+	Log       *zap.Logger
+	// Supervised is false in the simulation, which has no disks that hang and must schedule all goroutines itself.
+	Supervised bool
+	// OnSpaceChange is called without a lock after Disk.Fullness has changed.
+	OnSpaceChange func(*Disk, partlog.SpaceLevel)
 }
 
-func newDisks(m *Manager, supervised bool) *Disks {
-	ds := &Disks{supervised: supervised, logs: m.opts.Logs, broker: &m.broker, workers: m.workers, log: m.log,
-		monotonic: m.opts.Monotonic, partitions: m.Each, report: m.reporter.enqueue}
-	for _, d := range ds.logs.AllDirs() {
-		ds.all = append(ds.all, &disk{Dir: d, refusal: make(chan struct{}, 1)})
+// Disks watches the log directories for disks that hang or are full. It is safe for concurrent use.
+type Disks struct {
+	opts DiskOptions
+	all  []*Disk // in the order of log.dirs
+}
+
+// newDisks returns the disks of all log directories.
+func newDisks(o DiskOptions) *Disks {
+	ds := &Disks{opts: o}
+	for _, d := range o.Logs.AllDirs() {
+		ds.all = append(ds.all, &Disk{Dir: d, workers: o.Workers, refusal: make(chan struct{}, 1)})
 	}
 	return ds
 }
 
+// Start watches the disks until the workers stop.
+func (ds *Disks) Start() {
+	ds.opts.Workers.Go(ds.watchHangs)
+	for _, d := range ds.all {
+		ds.opts.Workers.Go(func() { ds.watchSpace(d) })
+	}
+}
+
+// CloseQueues drops the flushes and loads that have not begun, and all later ones.
+func (ds *Disks) CloseQueues() {
+	for _, d := range ds.all {
+		d.flushes.close()
+		d.loads.close()
+	}
+}
+
+// All returns the disks in the order of log.dirs, including failed ones. The caller must not change the slice.
+func (ds *Disks) All() []*Disk { return ds.all }
+
 // OnlineDirs returns the log directories that have not failed. It does no I/O.
-func (ds *Disks) OnlineDirs() []*logdir.Dir { return ds.logs.OnlineDirs() }
+func (ds *Disks) OnlineDirs() []*logdir.Dir { return ds.opts.Logs.OnlineDirs() }
 
 // OfflineDirs returns the number of log directories that have failed.
-func (ds *Disks) OfflineDirs() int { return len(ds.logs.OfflineDirs()) }
+func (ds *Disks) OfflineDirs() int { return len(ds.opts.Logs.OfflineDirs()) }
 
-// byID returns the disk of a log directory, also of a failed one. It returns nil if this broker has no such directory.
-func (ds *Disks) byID(id ids.DirectoryID) *disk {
+// ByID returns the disk of a log directory, also of a failed one. It returns nil if this broker has no such directory.
+func (ds *Disks) ByID(id ids.DirectoryID) *Disk {
 	for _, d := range ds.all {
 		if d.ID() == id && !id.IsZero() {
 			return d
 		}
 	}
 	return nil
-}
-
-// disk returns the disk of the partition, nil if it is not known. While the log is not open, this is the disk on which
-// the log was found at startup, or else the one that the metadata names. It does not take p.mu.
-func (p *Partition) disk() *disk {
-	if d := p.home.Load(); d != nil {
-		return d
-	}
-	if d := p.m.opts.Logs.FoundDir(p.TP()); d != nil {
-		return p.m.disks.byID(d.ID())
-	}
-	if reg := p.m.Image().Topics.Partition(p.TP()); reg != nil {
-		id, _ := reg.DirectoryOf(p.m.opts.Node)
-		return p.m.disks.byID(id)
-	}
-	return nil
-}
-
-// setDirectoryLocked records the directory of the open log.
-func (p *Partition) setDirectoryLocked(id ids.DirectoryID) {
-	p.dir = id
-	p.home.Store(p.m.disks.byID(id))
-	p.holdsBack.Store(false)
 }

@@ -60,7 +60,7 @@ func (m *Manager) newFetchers() Fetchers {
 	}
 	return o.NewFetchers(Host{
 		Node: o.Node, Monotonic: o.Monotonic, BrokerEpoch: o.BrokerEpoch, DialBroker: o.DialBroker, Tasks: o.Tasks,
-		Log: m.log, Config: m.broker.Load, Image: m.Image, Disks: len(m.disks.all), Context: m.workers.Context(),
+		Log: m.log, Config: m.broker.Load, Image: m.Image, Disks: len(m.disks.All()), Context: m.workers.Context(),
 		CaughtUp: m.caughtUp, Failing: &m.counts.FailingFetchers, Go: m.workers.Schedule, SaveLogStarts: m.SaveLogStarts,
 		EachPartition: func(f func(*Partition)) { m.eachStep(nil, f) },
 		SilenceMs:     func() int64 { return m.heartbeats.view.Load().Silence },
@@ -84,7 +84,7 @@ func (noFetchers) Close()                         {}
 // only its own partitions. So do topics with flush.messages, so that other topics do not wait for their flushes. After
 // a change of that setting, a partition may keep its fetcher.
 type Lane struct {
-	disk  *disk // nil if there is only one
+	disk  *Disk // nil if there is only one
 	flush flushKind
 }
 
@@ -92,7 +92,7 @@ type Lane struct {
 func (p *Partition) Followed() (_ ids.LeaderAndEpoch, _ Lane, follows bool) {
 	r, lane := p.role.Load(), Lane{flush: p.topic.settings().flushKind()}
 	follows = !r.leads && r.leader != ids.NoNode && !p.offline.Load() && !p.retired.Load()
-	if follows && p.m.disks.separated() {
+	if follows && p.m.disks.Separated() {
 		lane.disk = p.disk()
 	}
 	return ids.LeaderAndEpoch{Leader: r.leader, Epoch: r.epoch}, lane, follows

@@ -14,17 +14,8 @@ import (
 //	follower: appends all partitions of a response, flushes them at the same time, and then sends the next request, whose
 //	          offsets tell the leader what it has.
 
-// maxParallelFlushes is the number of flushes that run at a time on one disk. The kernel combines their commits of the
-// journal and their flushes of the disk's cache. Each of them occupies a thread.
-const maxParallelFlushes = 32
-
 // flushRetryDelay is the pause after a flush that has lacked a file descriptor.
 const flushRetryDelay = 100 * time.Millisecond
-
-// queueFlush runs a job in the background, together with other flushes of the partition's disk.
-func (ds *Disks) queueFlush(p *Partition, job func()) {
-	ds.queuesOf(p).flushes.add(p.m, maxParallelFlushes, job)
-}
 
 // checkFlushLocked tells the core of a leader whether its log waits for a flush, and starts that flush.
 func (p *Partition) checkFlushLocked(log *partlog.Log) {
@@ -39,7 +30,7 @@ func (p *Partition) startFlushLocked() {
 	c := &p.core
 	if c.flushDue && c.role.leads && !p.flushing && (c.highWatermark >= c.durable || p.maybeAcknowledged > c.durable) {
 		p.flushing = true
-		p.m.disks.queueFlush(p, p.flushAsLeader)
+		p.queueDisk().QueueFlush(p.flushAsLeader)
 	}
 }
 
@@ -53,7 +44,7 @@ func (p *Partition) flushAsLeader() {
 	if errors.Is(err, partlog.ErrFileUnavailable) && flushed.Err() == nil {
 		p.m.workers.Schedule(func() {
 			p.m.opts.Tasks.Sleep(p.m.workers.Stopped(), nil, flushRetryDelay)
-			p.m.disks.queueFlush(p, p.flushAsLeader)
+			p.queueDisk().QueueFlush(p.flushAsLeader)
 		})
 		return
 	}

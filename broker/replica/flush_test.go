@@ -194,7 +194,7 @@ func TestFlushesDoNotWaitForAnotherDisk(t *testing.T) {
 				g.end(nil)
 			}
 		}()
-		const each = maxParallelFlushes + 2
+		const each = MaxParallelFlushes + 2
 		w.create("t", 1, 2*each, 1)
 		w.flushEachRecord()
 		g.held.Store(true)
@@ -202,7 +202,7 @@ func TestFlushesDoNotWaitForAnotherDisk(t *testing.T) {
 		for i := range int32(2 * each) {
 			got.send(w, i, -1)
 		}
-		if got.ok.Load() != each || g.waiting.Load() != maxParallelFlushes {
+		if got.ok.Load() != each || g.waiting.Load() != MaxParallelFlushes {
 			t.Errorf("%d of the %d partitions on the healthy disk are answered; %d syncs hang", got.ok.Load(), each, g.waiting.Load())
 		}
 	})

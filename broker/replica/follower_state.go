@@ -39,7 +39,7 @@ func (f *Following) QuotaDelay(n int) time.Duration {
 }
 
 // QueueFlush runs a job in the background, together with other flushes of the partition's disk.
-func (f *Following) QueueFlush(job func()) { f.Partition.m.disks.queueFlush(f.Partition, job) }
+func (f *Following) QueueFlush(job func()) { f.Partition.queueDisk().QueueFlush(job) }
 
 // FlushIfDue flushes the open log if its topic asks for that.
 func (f *Following) FlushIfDue() error {

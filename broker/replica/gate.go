@@ -166,11 +166,11 @@ func (p *Partition) refusal() error {
 		return ErrOffline
 	case p.outdated():
 		return ErrNotLeader
-	case !p.m.disks.separated():
-	case d != nil && d.hangs.Load():
+	case !p.m.disks.Separated():
+	case d != nil && d.Hangs():
 		return errDiskHangs
 	case d == nil:
-		if d = p.disk(); d != nil && d.hangs.Load() {
+		if d = p.disk(); d != nil && d.Hangs() {
 			return errDiskHangs
 		}
 	}

@@ -6,7 +6,7 @@ import "github.com/gregorbroker/gregor/protocol/ids"
 // requests for them fail with ErrOffline until the process ends. The caller reports the
 // failure to the controller.
 func (m *Manager) DirectoryFailed(dir ids.DirectoryID) {
-	if d := m.disks.byID(dir); d != nil && d.Stalled() { // the locks of its partitions may never be free again
+	if d := m.disks.ByID(dir); d != nil && d.Stalled() { // the locks of its partitions may never be free again
 		for p := range m.Each {
 			if p.disk() == d {
 				p.offline.Store(true)

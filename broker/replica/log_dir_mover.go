@@ -151,8 +151,8 @@ func (v *mover) stepAll(list []*Partition) bool {
 			v.enqueue(p)
 		case err == nil:
 			starved = false
-			if p.m.disks.separated() { // the partition may be on another disk by now
-				p.m.queues.runSteps([]step{p.step(p.m.fetchers.Assigned)})
+			if p.m.disks.Separated() { // the partition may be on another disk by now
+				p.m.steps.Run([]Step{p.step(p.m.fetchers.Assigned)})
 			}
 		}
 		v.rate.SetRate(float64(v.moveRate()))
@@ -194,7 +194,7 @@ func (v *mover) stepUnlessStalled(p *Partition) (int, bool, error) {
 			v.enqueue(p)
 		}
 	})
-	if logdir.Await(done, p.m.disks.anyStalled) {
+	if logdir.Await(done, p.m.disks.AnyStalled) {
 		return n, again, err
 	}
 	close(gaveUp)

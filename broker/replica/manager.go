@@ -66,8 +66,9 @@ type Manager struct {
 	repairer   *repairer
 	fetchers   Fetchers
 	disks      *Disks
-	queues     stepQueues
-	maxLag     atomic.Int64 // replica.lag.time.max.ms
+	steps      *StepRunner
+	cleaner    atomic.Pointer[Cleaner] // nil until it has started
+	maxLag     atomic.Int64            // replica.lag.time.max.ms
 	fetches    fetchTimes
 	heartbeats heartbeats
 	quotas     replicationQuotas
@@ -147,7 +148,7 @@ func New(o Options) *Manager {
 		m.log = zap.NewNop()
 	}
 	m.incidents.log = m.log
-	m.departures.m, m.departures.leaderless = m, map[stepKey]bool{}
+	m.departures.m, m.departures.leaderless = m, map[ids.TopicIDPartition]bool{}
 	o.Logs.Retired.OnRemoval(m.departures.logRemovals)
 	m.Deleted = DeletedLogs{m}
 	m.Impairments = newImpairments(m)
@@ -165,8 +166,9 @@ func New(o Options) *Manager {
 	m.fetches.followers = authority.Followers{}
 	m.quotas.configure(o.Broker)
 	m.reporter, m.mover, m.repairer = newReporter(m), newMover(m), newRepairer(m)
-	m.disks = newDisks(m, supervised)
-	m.queues.disks = m.disks
+	m.disks = newDisks(DiskOptions{Logs: o.Logs, Config: m.broker.Load, Monotonic: o.Monotonic, Workers: m.workers,
+		Log: m.log, Supervised: supervised, OnSpaceChange: m.spaceChanged})
+	m.steps = newStepRunner(m.disks)
 	m.defaults.Store(newTopicDefaults(m.LogConfig(o.Broker)))
 	m.image.Store(image.Empty())
 	m.fetchers = m.newFetchers()
@@ -187,9 +189,6 @@ func (m *Manager) OnLeadership(topic string, fn func(partition int32, leader boo
 func (m *Manager) OnHighWatermark(topic string, fn func(partition int32, hw ids.Offset)) {
 	m.watermarks[topic] = fn
 }
-
-// Disks returns the state of the log directories.
-func (m *Manager) Disks() *Disks { return m.disks }
 
 // Image returns the latest metadata image that was applied.
 func (m *Manager) Image() *image.Image { return m.image.Load() }
@@ -333,4 +332,8 @@ func (t *topic) settings() *TopicConfig {
 	c := t.m.topicConfig(t.name)
 	t.config.CompareAndSwap(nil, c)
 	return t.config.Load()
+}
+
+func replicaKey(topic ids.TopicID, index int32) ids.TopicIDPartition {
+	return ids.TopicIDPartition{Topic: topic, Partition: index}
 }

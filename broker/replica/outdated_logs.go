@@ -40,14 +40,14 @@ func (x *departures) deleteOutdatedLogs(img *image.Image) {
 //
 // Without a leader, such a log may be the last copy. It then stays until there is a leader, and so does that of a starting broker.
 func (x *departures) outdatedReplicas(d *image.Delta, followers []image.LocalPartition) (outdated []image.LocalPartition) {
-	m, left := x.m, map[stepKey]bool{}
+	m, left := x.m, map[ids.TopicIDPartition]bool{}
 	for _, r := range d.Removals() {
 		if r.Broker == m.opts.Node && !m.replays() {
-			left[stepKey{r.ID, r.Index}] = true
+			left[replicaKey(r.ID, r.Index)] = true
 		}
 	}
 	for _, l := range followers {
-		key := stepKey{l.Topic.ID, l.Index}
+		key := replicaKey(l.Topic.ID, l.Index)
 		// The entry also remains if this broker was elected. Its log is then no longer outdated.
 		waited := x.leaderless[key] && l.Old != nil && !l.Old.HasLeader()
 		returned := l.Old != nil && (d.IsSnapshot() || left[key] || waited)

@@ -35,7 +35,7 @@ type Partition struct {
 
 	// home is the disk of the log, nil until the log is opened. holdsBack is set when that disk has had no space for the
 	// leader's records, until it has space again.
-	home      atomic.Pointer[disk]
+	home      atomic.Pointer[Disk]
 	holdsBack atomic.Bool
 	blocked   atomic.Int32 // number of callers of lockUnlessStalled that have given up, until the lock is free
 	released  bool         // the log was given up for deletion; guarded by leavingLogs.mu
@@ -233,7 +233,7 @@ func (p *Partition) conditions() conditions {
 		cutOff: impaired.cutOff, allowances: impaired.allowances,
 	}
 	if d := p.home.Load(); d != nil {
-		x.stalled = d.stalledRecently(x.now)
+		x.stalled = d.StalledRecently(x.now)
 	}
 	return x
 }

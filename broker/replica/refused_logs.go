@@ -45,7 +45,7 @@ func (m *Manager) tryOpen(tp ids.TopicPartition) error {
 	if err != nil {
 		return err
 	}
-	err, _ = unlessHangs(m.disks, p, func() error {
+	err, _ = unlessOffline(p, func() error {
 		_, err := p.opened()
 		return err
 	})

@@ -69,7 +69,7 @@ func (r *repairer) run() {
 		r.m.work.repairs.Begin(0)
 		failed = slices.DeleteFunc(queue, func(p *Partition) bool {
 			attempt := repair{ctx: r.m.workers.Context(), p: p, state: &p.integrity}
-			done, _ := unlessHangs(r.m.disks, p, attempt.run)
+			done, _ := unlessOffline(p, attempt.run)
 			if !done {
 				r.m.work.repairs.Fail()
 			}

@@ -1,14 +1,12 @@
 package replica
 
 import (
-	"errors"
 	"iter"
 	"time"
 
 	"github.com/gregorbroker/gregor/broker/replica/workers"
 	"github.com/gregorbroker/gregor/internal/workstate"
 	"github.com/gregorbroker/gregor/storage/partlog"
-	"github.com/gregorbroker/gregor/storage/partlog/defects"
 	"github.com/gregorbroker/gregor/storage/throttle"
 )
 
@@ -31,63 +29,55 @@ const (
 	scrubFirst = time.Hour
 )
 
-// scrubber reads all sealed segments once a week. Damage is thus found while another replica still has the records.
-type scrubber struct {
-	partitions iter.Seq[*Partition]
-	disks      *Disks
-	workers    *workers.Group
+// ScrubTarget is the log of one partition.
+type ScrubTarget interface {
+	// IsOpen reports whether Scrub can read without opening the log first.
+	IsOpen() bool
+	// Scrub verifies about maxBytes of the log. ok is false if it has not waited for a disk that hangs.
+	Scrub(from partlog.ScrubPoint, maxBytes int64) (_ ScrubResult, ok bool)
 }
 
-func (s scrubber) run(passes *workstate.Tracker) {
-	for wait := scrubFirst; s.workers.Pause(wait); {
+// ScrubResult is the result of one read of the scrubber.
+type ScrubResult struct {
+	Next  partlog.ScrubPoint
+	Bytes int64
+	More  bool // false at the end of the log, and after an error
+}
+
+// Scrubber reads all sealed segments once a week. Damage is thus found while another replica still has the records.
+type Scrubber struct {
+	Logs    iter.Seq[ScrubTarget]
+	Workers *workers.Group
+	Passes  *workstate.Tracker
+}
+
+// Run repeats ScrubAll until the workers stop.
+func (s Scrubber) Run() {
+	for wait := scrubFirst; s.Workers.Pause(wait); {
 		began := time.Now()
-		passes.Begin(scrubEvery)
-		s.scrubAll(s.workers.Pause)
-		passes.Finish()
+		s.Passes.Begin(scrubEvery)
+		s.ScrubAll(s.Workers.Pause)
+		s.Passes.Finish()
 		wait = max(scrubEvery-time.Since(began), scrubFirst)
 	}
 }
 
-// scrubAll reads the sealed segments of all partitions at scrubRate. The logs report the
+// ScrubAll reads the sealed segments of all partitions at scrubRate. The logs report the
 // damage that they find.
-func (s scrubber) scrubAll(pause func(time.Duration) bool) {
+func (s Scrubber) ScrubAll(pause func(time.Duration) bool) {
 	pace := throttle.Throttle{Burst: time.Second, Pause: pause}
 	pace.SetRate(scrubRate)
-	spend := func(n int64) bool { return !s.workers.Stopping() && pace.Wait(int(n)) }
-	for p := range s.partitions {
-		if p.log.Load() == nil && !spend(scrubOpening) {
+	spend := func(n int64) bool { return !s.Workers.Stopping() && pace.Wait(int(n)) }
+	for log := range s.Logs {
+		if !log.IsOpen() && !spend(scrubOpening) {
 			return
 		}
 		for at, more := (partlog.ScrubPoint{}), true; more; {
-			from := at
-			read, ok := unlessHangs(s.disks, p, func() scrubbed { return p.scrub(from) })
-			at, more = read.next, ok && spend(read.bytes) && read.more
+			read, ok := log.Scrub(at, scrubStep)
+			at, more = read.Next, ok && spend(read.Bytes) && read.More
 		}
-		if s.workers.Stopping() {
+		if s.Workers.Stopping() {
 			return
 		}
 	}
-}
-
-// scrubbed is the result of one read of the scrubber.
-type scrubbed struct {
-	next  partlog.ScrubPoint
-	bytes int64
-	more  bool
-}
-
-// scrub reads the next part of the log. After the last one, it requests the repair of damaged batches.
-func (p *Partition) scrub(from partlog.ScrubPoint) (s scrubbed) {
-	log, err := p.opened()
-	if err != nil {
-		return s // the partition was removed, or its log cannot be opened; that error was already logged
-	}
-	s.next, s.bytes, s.more, err = log.Scrub(from, scrubStep)
-	if err != nil && !errors.Is(err, partlog.ErrClosed) && !errors.Is(err, partlog.ErrChanged) {
-		p.m.work.scrubbing.Fail()
-	}
-	if s.more = s.more && err == nil; !s.more && log.Defects().Has(defects.Damage) {
-		p.requestRepair()
-	}
-	return s
 }

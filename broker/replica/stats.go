@@ -69,7 +69,7 @@ func (m *Manager) Stats(ctx context.Context) []Stats {
 			parts = append(parts, p)
 		}
 	}
-	all, open := make([]Stats, len(parts)), map[*disk][]int{}
+	all, open := make([]Stats, len(parts)), map[*Disk][]int{}
 	for i, p := range parts {
 		d := p.disk()
 		all[i] = p.stats(img.Topics.ByID(p.TopicID()).Partition(p.index))
@@ -81,16 +81,16 @@ func (m *Manager) Stats(ctx context.Context) []Stats {
 			open[d] = append(open[d], i)
 		}
 	}
-	var disks sync.WaitGroup
+	var collectors sync.WaitGroup
 	for d, indexes := range open {
-		disks.Go(func() {
-			giveUp := func() bool { return ctx.Err() != nil || d != nil && d.stalledRecently(m.opts.Monotonic()) }
+		collectors.Go(func() {
+			giveUp := func() bool { return ctx.Err() != nil || d != nil && d.StalledRecently(m.opts.Monotonic()) }
 			for k, s := range collectUnless(giveUp, len(indexes), func(k int) LogStats { return parts[indexes[k]].logStats() }) {
 				all[indexes[k]].LogStats = s
 			}
 		})
 	}
-	disks.Wait()
+	collectors.Wait()
 	return all
 }
 

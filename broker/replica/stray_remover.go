@@ -51,7 +51,7 @@ type strayCandidate struct {
 func (r strayRemover) run() {
 	var waiting []*strayCandidate
 	for r.m.workers.Pause(strayInterval) {
-		for _, d := range r.m.disks.all {
+		for _, d := range r.m.disks.All() {
 			for _, s := range d.TakeStrayReplicas() {
 				waiting = append(waiting, &strayCandidate{StrayReplica: s})
 			}

@@ -90,7 +90,7 @@ func (m *Manager) openNextLogs(rest []unopenedLog) int {
 			if i > 0 && time.Since(began) >= maxSummaryTime {
 				return i
 			}
-			summarized, ok := unlessHangs(m.disks, p, func() unopenedLog { return m.summarize(p, c) })
+			summarized, ok := unlessOffline(p, func() unopenedLog { return m.summarize(p, c) })
 			if !ok {
 				continue
 			}
@@ -99,7 +99,7 @@ func (m *Manager) openNextLogs(rest []unopenedLog) int {
 		if c := r.config; r.newest != math.MinInt64 && !(c.Delete && c.RetentionMs >= 0 && r.newest < now-c.RetentionMs) {
 			continue
 		}
-		err, ok := unlessHangs(m.disks, p, func() error {
+		err, ok := unlessOffline(p, func() error {
 			_, err := p.opened()
 			return err
 		})
