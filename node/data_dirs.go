@@ -13,7 +13,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/gregorbroker/gregor/broker/replica"
+	"github.com/gregorbroker/gregor/broker/replica/disks"
 	"github.com/gregorbroker/gregor/internal/fair"
 	"github.com/gregorbroker/gregor/internal/machine"
 	"github.com/gregorbroker/gregor/node/format"
@@ -51,7 +51,7 @@ func (n *Node) openFolders() error {
 	}
 	f := &folders{meta: meta}
 	n.folders = f
-	f.disk = &metadataDisk{fs: vfs.Watch(fsys), dir: cfg.MetadataDir, timeout: replica.HangTimeout(cfg.Values)}
+	f.disk = &metadataDisk{fs: vfs.Watch(fsys), dir: cfg.MetadataDir, timeout: disks.HangTimeout(cfg.Values)}
 	for _, d := range cfg.LogDirs {
 		astray := filepath.Join(d, format.MetadataFolder)
 		if d != cfg.MetadataDir && existsWithin(fsys, astray, f.disk.timeout) {
@@ -127,7 +127,7 @@ func (n *Node) openLogs() (*logdir.Set, error) {
 		RecoveryIntervalMs:  int64(min(v.Int(prop.LogFlushOffsetCheckpointIntervalMs), v.Int(prop.LogFlushStartOffsetCheckpointIntervalMs))),
 		MaxOpenLogs:         n.o.MaxOpenFiles / 4 * 3,
 		OldPageBytes:        cmp.Or(cfg.OldPageBytes, defaultOldPageBytes),
-		HangTimeout:         replica.HangTimeout(v),
+		HangTimeout:         disks.HangTimeout(v),
 		Env: &partlog.Env{
 			Slots:                slots,
 			Clock:                func() int64 { return n.clock.Now().UnixMilli() },

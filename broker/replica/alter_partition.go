@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/gregorbroker/gregor/broker/replica/disks"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -46,7 +47,7 @@ func (p *Partition) proposeISR() *proposal {
 // withdrawISR removes a refused proposal. It does nothing if the partition's registration has changed
 // after the proposal was made.
 func (p *Partition) withdrawISR(refused *proposal) {
-	p.m.steps.Run([]Step{p.step(func(p *Partition) {
+	p.m.steps.Run([]disks.Step{p.step(func(p *Partition) {
 		hasNewProcess := false
 		p.updateHighWatermark(func(c *core, x *conditions) bool {
 			hasNewProcess = !slices.Equal(c.brokerEpochs(refused.isr), refused.brokerEpochs)

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/gregorbroker/gregor/broker/replica/authority"
+	"github.com/gregorbroker/gregor/broker/replica/disks"
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
@@ -97,10 +98,10 @@ func (m *Manager) updateTopicDefaults() {
 // assignPartitions applies the registrations of new and changed partitions.
 func (m *Manager) assignPartitions(changed []image.LocalPartition) {
 	withoutLog := newLogs{m: m}
-	steps := make([]Step, len(changed))
+	steps := make([]disks.Step, len(changed))
 	for i, l := range changed {
 		served := m.serves(l.Topic.Name)
-		steps[i] = Step{Key: replicaKey(l.Topic.ID, l.Index), Do: func() {
+		steps[i] = disks.Step{Key: replicaKey(l.Topic.ID, l.Index), Do: func() {
 			if t := m.Image().Topics.ByID(l.Topic.ID); t != nil && t.Name == l.Topic.Name { // a late step must not bring back a topic whose name another one has
 				m.assignPartition(m.getOrCreate(l.Topic, l.Index), l.New, served, &withoutLog)
 			}
@@ -173,7 +174,7 @@ func (m *Manager) finishRemovals() {
 
 // createLogs creates empty logs, for partitions whose log directory was removed or must be known.
 func (m *Manager) createLogs(partitions []*Partition) {
-	steps := make([]Step, len(partitions))
+	steps := make([]disks.Step, len(partitions))
 	for i, p := range partitions {
 		steps[i] = p.step(func(p *Partition) {
 			if _, err := p.opened(); err != nil && !p.retired.Load() && !errors.Is(err, errWaits) {
@@ -260,13 +261,13 @@ func (m *Manager) getOrCreate(reg *image.Topic, index int32) *Partition {
 
 func (m *Manager) deletePartitions(d *image.Delta, deleted []image.LocalPartition) {
 	m.markLeaving(d, deleted)
-	steps := make([]Step, len(deleted))
+	steps := make([]disks.Step, len(deleted))
 	for i, l := range deleted {
 		how := m.departures.departureOf(d, l)
 		m.mu.RLock()
 		t := m.byID[l.Topic.ID]
 		m.mu.RUnlock()
-		steps[i] = Step{Key: replicaKey(l.Topic.ID, l.Index), Do: func() { m.deletePartition(t, l.Topic, l.Index, how) }}
+		steps[i] = disks.Step{Key: replicaKey(l.Topic.ID, l.Index), Do: func() { m.deletePartition(t, l.Topic, l.Index, how) }}
 	}
 	m.steps.Run(steps)
 }
@@ -323,7 +324,7 @@ func (m *Manager) updateTopicConfig(name string) {
 	c := m.topicConfig(name)
 	was := t.config.Swap(c)
 	m.resolving.Unlock()
-	var steps []Step
+	var steps []disks.Step
 	for _, p := range parts {
 		if p == nil {
 			continue

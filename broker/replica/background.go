@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/gregorbroker/gregor/broker/replica/maintenance"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/vfs"
@@ -20,7 +21,7 @@ func (m *Manager) Start() {
 		m.workers.Go(m.awaitDefaultRetention)
 	}
 	m.workers.Go(m.newScrubber().Run)
-	if CleanerEnabled(m.broker.Load()) {
+	if maintenance.CleanerEnabled(m.broker.Load()) {
 		c := m.newCleaner()
 		m.cleaner.Store(c)
 		c.Start()
@@ -46,7 +47,7 @@ func (m *Manager) StartReplication() {
 	}
 }
 
-// Close stops the background work and ends all leaderships. The logs remain open, see CloseLogs.
+// Close stops the background work and ends all leaderships. The logs remain open, see disks.Set.CloseLogs.
 func (m *Manager) Close() {
 	m.workers.Stop()
 	m.fetchers.Close()

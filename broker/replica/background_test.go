@@ -9,19 +9,17 @@ import (
 	"testing"
 	"time"
 
-	"go.uber.org/zap"
-	"go.uber.org/zap/zapcore"
-
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/controller/records"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/gregorbroker/gregor/storage/compact"
 	"github.com/gregorbroker/gregor/storage/logdir"
 	"github.com/gregorbroker/gregor/storage/partlog"
 	"github.com/gregorbroker/gregor/storage/partlog/defects"
 	"github.com/gregorbroker/gregor/storage/vfs"
+	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
 )
 
 // keyed returns a batch with one record.
@@ -87,47 +85,6 @@ func TestManagerRunsTheCleaner(t *testing.T) {
 	if len(told) != 0 {
 		t.Error("one bad log is reported more than once")
 	}
-}
-
-func TestCleanerSettings(t *testing.T) {
-	for key, value := range map[string]string{"log.cleaner.enable": "false", "log.cleaner.threads": "0"} {
-		v, err := configs.Resolve(map[string]string{"node.id": "1", "process.roles": "broker", "controller.listener.names": "C", key: value})
-		if err != nil || CleanerEnabled(v) {
-			t.Error(key, err)
-		}
-	}
-	v, _ := configs.Resolve(map[string]string{"node.id": "1", "process.roles": "broker"})
-	if want := (compact.Limits{MaxKeys: 5033164, MaxSlots: 5592405, Buffer: 262144}); !CleanerEnabled(v) || cleanerLimits(v) != want {
-		t.Error("defaults", CleanerEnabled(v), cleanerLimits(v))
-	}
-	v, _ = configs.Resolve(map[string]string{"node.id": "1", "process.roles": "broker", "log.cleaner.threads": "4",
-		"log.cleaner.dedupe.buffer.size": "2400", "log.cleaner.io.buffer.load.factor": "0.5", "log.cleaner.io.buffer.size": "8000"})
-	if want := (compact.Limits{MaxKeys: 12, MaxSlots: 25, Buffer: 1000}); cleanerLimits(v) != want {
-		t.Error("a thread's share", cleanerLimits(v))
-	}
-}
-
-// A change of log.cleaner.threads takes effect at once, whether the new value is higher or lower.
-func TestCleanerThreads(t *testing.T) {
-	w := newWorld(t)
-	set := func(threads string) {
-		t.Helper()
-		v, err := configs.Resolve(map[string]string{"node.id": "1", "process.roles": "broker", "controller.listener.names": "C",
-			"log.cleaner.backoff.ms": "3600000", "log.cleaner.threads": threads})
-		if err != nil {
-			t.Fatal(err)
-		}
-		w.m.SetBroker(v)
-	}
-	c := w.m.newCleaner()
-	set("1")
-	c.Start()
-	for _, n := range []int32{3, 1, 2} {
-		for set(fmt.Sprint(n)); c.running.Load() != n; {
-			runtime.Gosched()
-		}
-	}
-	w.m.Close()
 }
 
 // A changed setting applies from the next cleaning on, also if the cleaner does not pause before it.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/gregorbroker/gregor/broker/replica/authority"
+	"github.com/gregorbroker/gregor/broker/replica/disks"
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/internal/sleep"
 	"github.com/gregorbroker/gregor/protocol/batch"
@@ -82,7 +83,7 @@ func (s *mirrorSource) checkCopy(tag *string, c *partlog.Config) error {
 // ApplyMirrorSources closes and opens topics. It must be called before Apply, and before clients see the image. It
 // waits for the appends that have read a former value, unless their disk is stalled.
 func (m *Manager) ApplyMirrorSources(d *image.Delta, img *image.Image) {
-	var steps []Step
+	var steps []disks.Step
 	m.mu.Lock()
 	m.sources = img.Configs
 	if c := d.Configs(); c != nil {
@@ -99,7 +100,7 @@ func (m *Manager) ApplyMirrorSources(d *image.Delta, img *image.Image) {
 }
 
 // changeSource returns the steps that wait for the running appends. Callers hold Manager.mu.
-func (t *topic) changeSource(value string) (steps []Step) {
+func (t *topic) changeSource(value string) (steps []disks.Step) {
 	s, was := &t.source, t.source.get()
 	if value == was {
 		return nil

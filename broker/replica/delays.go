@@ -6,11 +6,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"go.uber.org/zap"
-
 	"github.com/gregorbroker/gregor/broker/replica/delay"
+	"github.com/gregorbroker/gregor/broker/replica/disks"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"go.uber.org/zap"
 )
 
 const (
@@ -27,7 +27,7 @@ const (
 type Delays struct {
 	m        *Manager
 	quickest [len(extensions.Probes{})]delay.Quickest
-	flushed  atomic.Pointer[Disk] // has had a flush for producers since its last probe
+	flushed  atomic.Pointer[disks.Disk] // has had a flush for producers since its last probe
 	latest   atomic.Pointer[DelayResults]
 
 	// Only watch uses these fields, and the windows of the followers.

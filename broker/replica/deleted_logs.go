@@ -5,8 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"go.uber.org/zap"
-
+	"github.com/gregorbroker/gregor/broker/replica/disks"
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/extensions"
@@ -14,6 +13,7 @@ import (
 	"github.com/gregorbroker/gregor/storage/logdir"
 	"github.com/gregorbroker/gregor/storage/logdir/retired"
 	"github.com/gregorbroker/gregor/storage/partlog"
+	"go.uber.org/zap"
 )
 
 // errWaits keeps a log closed until newer metadata shows whether its topic still exists.
@@ -80,7 +80,7 @@ func (x DeletedLogs) review() {
 	if !x.m.hasCaughtUp() {
 		return
 	}
-	var steps []Step
+	var steps []disks.Step
 	for _, key := range x.m.opts.Logs.Retired.Waiting.Review() {
 		if p, err := x.m.GetByID(key.Topic, key.Partition); err == nil && !errors.Is(p.refusal(), ErrOffline) {
 			steps = append(steps, p.step(func(p *Partition) {
@@ -116,7 +116,7 @@ func (x DeletedLogs) Describe(id ids.TopicID) extensions.DeletedReport {
 		if held != nil {
 			r.Held = held.Error()
 		}
-		r.Copies, _ = UnlessHangs(x.m.disks, func() []*logdir.Copy { return x.m.opts.Logs.Retired.Waiting.Examine(id, t.Partitions) })
+		r.Copies, _ = disks.UnlessHangs(x.m.disks, func() []*logdir.Copy { return x.m.opts.Logs.Retired.Waiting.Examine(id, t.Partitions) })
 	}
 	return r
 }

@@ -3,6 +3,7 @@ package replica
 import (
 	"errors"
 
+	"github.com/gregorbroker/gregor/broker/replica/disks"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/logdir"
 )
@@ -78,7 +79,7 @@ func (p *Partition) describe(byID map[ids.DirectoryID][]LogDirPartition) {
 
 // MissingRecords returns the records that the log directories lack although nobody has deleted them, by path.
 func (m *Manager) MissingRecords() map[string][]logdir.Loss {
-	open, out := map[*Disk][]logdir.Loss{}, map[string][]logdir.Loss{}
+	open, out := map[*disks.Disk][]logdir.Loss{}, map[string][]logdir.Loss{}
 	for p := range m.Each {
 		if log, d := p.log.Load(), p.home.Load(); log != nil && d != nil && !d.Hangs() {
 			open[d] = append(open[d], p.integrity.findings(log)...)

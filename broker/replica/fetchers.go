@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync/atomic"
 
+	"github.com/gregorbroker/gregor/broker/replica/disks"
 	"github.com/gregorbroker/gregor/broker/tasks"
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/protocol/configs"
@@ -84,7 +85,7 @@ func (noFetchers) Close()                         {}
 // only its own partitions. So do topics with flush.messages, so that other topics do not wait for their flushes. After
 // a change of that setting, a partition may keep its fetcher.
 type Lane struct {
-	disk  *Disk // nil if there is only one
+	disk  *disks.Disk // nil if there is only one
 	flush flushKind
 }
 

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/gregorbroker/gregor/broker/replica/disks"
 	"github.com/gregorbroker/gregor/controller/records"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/vfs"
@@ -194,7 +195,7 @@ func TestFlushesDoNotWaitForAnotherDisk(t *testing.T) {
 				g.end(nil)
 			}
 		}()
-		const each = MaxParallelFlushes + 2
+		const each = disks.MaxParallelFlushes + 2
 		w.create("t", 1, 2*each, 1)
 		w.flushEachRecord()
 		g.held.Store(true)
@@ -202,7 +203,7 @@ func TestFlushesDoNotWaitForAnotherDisk(t *testing.T) {
 		for i := range int32(2 * each) {
 			got.send(w, i, -1)
 		}
-		if got.ok.Load() != each || g.waiting.Load() != MaxParallelFlushes {
+		if got.ok.Load() != each || g.waiting.Load() != disks.MaxParallelFlushes {
 			t.Errorf("%d of the %d partitions on the healthy disk are answered; %d syncs hang", got.ok.Load(), each, g.waiting.Load())
 		}
 	})

@@ -3,6 +3,7 @@ package replica
 import (
 	"errors"
 
+	"github.com/gregorbroker/gregor/broker/replica/disks"
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/partlog"
@@ -14,7 +15,7 @@ import (
 // records were deleted. When there is space again, the broker reports the real directory.
 
 // spaceChanged queues a report for the partitions of a disk.
-func (m *Manager) spaceChanged(d *Disk, level partlog.SpaceLevel) {
+func (m *Manager) spaceChanged(d *disks.Disk, level partlog.SpaceLevel) {
 	for p := range m.Each {
 		if p.disk() == d {
 			if level == partlog.SpaceForAll {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/gregorbroker/gregor/broker/replica/disks"
 	"github.com/gregorbroker/gregor/storage/logdir"
 	"github.com/gregorbroker/gregor/storage/partlog"
 )
@@ -63,9 +64,9 @@ func (p *Partition) openedUnlessStalled() (*partlog.Log, error) {
 		if d := p.disk(); d != nil {
 			return d.Stalled()
 		}
-		return slices.ContainsFunc(p.m.disks.All(), func(d *Disk) bool { return d.Err() == nil && d.Stalled() })
+		return slices.ContainsFunc(p.m.disks.All(), func(d *disks.Disk) bool { return d.Err() == nil && d.Stalled() })
 	}
-	err, ok := RunUnless(stalled, func() error {
+	err, ok := disks.RunUnless(stalled, func() error {
 		l, err := p.opened()
 		if err == nil {
 			l.StartOffset() // waits for the lock
@@ -81,18 +82,18 @@ func (p *Partition) openedUnlessStalled() (*partlog.Log, error) {
 	return p.opened()
 }
 
-// unlessOffline is UnlessHangs for work on one partition. If the broker has several disks, and that of the
+// unlessOffline is disks.UnlessHangs for work on one partition. If the broker has several disks, and that of the
 // partition hangs or has failed, it does not call f.
 func unlessOffline[T any](p *Partition, f func() T) (result T, ok bool) {
 	if p.m.disks.Separated() && errors.Is(p.refusal(), ErrOffline) {
 		return result, false
 	}
-	return UnlessHangs(p.m.disks, f)
+	return disks.UnlessHangs(p.m.disks, f)
 }
 
 // eachStep runs f as a step for each partition that `want` selects.
 func (m *Manager) eachStep(want func(*Partition) bool, f func(*Partition)) {
-	var steps []Step
+	var steps []disks.Step
 	for p := range m.Each {
 		if want == nil || want(p) {
 			steps = append(steps, p.step(f))
@@ -101,8 +102,8 @@ func (m *Manager) eachStep(want func(*Partition) bool, f func(*Partition)) {
 	m.steps.Run(steps)
 }
 
-func (p *Partition) step(f func(*Partition)) Step {
-	return Step{Key: replicaKey(p.TopicID(), p.index), Do: func() { f(p) }}
+func (p *Partition) step(f func(*Partition)) disks.Step {
+	return disks.Step{Key: replicaKey(p.TopicID(), p.index), Do: func() { f(p) }}
 }
 
 // outdated reports whether the metadata has taken the leadership away, and the step that applies this is late.

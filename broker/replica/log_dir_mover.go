@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/gregorbroker/gregor/broker/replica/disks"
 	"github.com/gregorbroker/gregor/broker/replica/workers"
 	"github.com/gregorbroker/gregor/internal/workstate"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
@@ -152,7 +153,7 @@ func (v *mover) stepAll(list []*Partition) bool {
 		case err == nil:
 			starved = false
 			if p.m.disks.Separated() { // the partition may be on another disk by now
-				p.m.steps.Run([]Step{p.step(p.m.fetchers.Assigned)})
+				p.m.steps.Run([]disks.Step{p.step(p.m.fetchers.Assigned)})
 			}
 		}
 		v.rate.SetRate(float64(v.moveRate()))

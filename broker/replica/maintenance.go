@@ -3,16 +3,17 @@ package replica
 import (
 	"errors"
 
+	"github.com/gregorbroker/gregor/broker/replica/maintenance"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/compact"
 	"github.com/gregorbroker/gregor/storage/partlog"
 	"github.com/gregorbroker/gregor/storage/partlog/defects"
 )
 
-// These functions give the log cleaner and the scrubber their access to the partitions.
+// These functions give the log cleaner and the scrubber of package maintenance their access to the partitions.
 
-func (m *Manager) newCleaner() *Cleaner {
-	return NewCleaner(CleanerOptions{
+func (m *Manager) newCleaner() *maintenance.Cleaner {
+	return maintenance.NewCleaner(maintenance.CleanerOptions{
 		Logs: m.opts.Logs, Disks: m.disks, Workers: m.workers, Log: m.log, Clock: m.opts.Clock,
 		Config: m.broker.Load, ConfigChanged: func() <-chan struct{} { return *m.broker.changed.Load() },
 		Requests: m.opts.Requests, Stable: m.compactionLimit, ReplicaBehind: m.replicaBehind,
@@ -54,24 +55,24 @@ func (m *Manager) Uncompacted() []error {
 	return nil
 }
 
-func (m *Manager) newScrubber() Scrubber {
-	logs := func(yield func(ScrubTarget) bool) {
+func (m *Manager) newScrubber() maintenance.Scrubber {
+	logs := func(yield func(maintenance.ScrubTarget) bool) {
 		m.Each(func(p *Partition) bool { return yield(scrubTarget{p}) })
 	}
-	return Scrubber{Logs: logs, Workers: m.workers, Passes: &m.work.scrubbing}
+	return maintenance.Scrubber{Logs: logs, Workers: m.workers, Passes: &m.work.scrubbing}
 }
 
-// scrubTarget implements ScrubTarget.
+// scrubTarget implements maintenance.ScrubTarget.
 type scrubTarget struct{ p *Partition }
 
 func (t scrubTarget) IsOpen() bool { return t.p.log.Load() != nil }
 
-func (t scrubTarget) Scrub(from partlog.ScrubPoint, maxBytes int64) (ScrubResult, bool) {
-	return unlessOffline(t.p, func() ScrubResult { return t.p.scrub(from, maxBytes) })
+func (t scrubTarget) Scrub(from partlog.ScrubPoint, maxBytes int64) (maintenance.ScrubResult, bool) {
+	return unlessOffline(t.p, func() maintenance.ScrubResult { return t.p.scrub(from, maxBytes) })
 }
 
 // scrub reads the next part of the log. After the last one, it requests the repair of damaged batches.
-func (p *Partition) scrub(from partlog.ScrubPoint, maxBytes int64) (s ScrubResult) {
+func (p *Partition) scrub(from partlog.ScrubPoint, maxBytes int64) (s maintenance.ScrubResult) {
 	log, err := p.opened()
 	if err != nil {
 		return s // the partition was removed, or its log cannot be opened; that error was already logged

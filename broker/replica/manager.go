@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 
 	"github.com/gregorbroker/gregor/broker/replica/authority"
+	"github.com/gregorbroker/gregor/broker/replica/disks"
+	"github.com/gregorbroker/gregor/broker/replica/maintenance"
 	"github.com/gregorbroker/gregor/broker/replica/workers"
 	"github.com/gregorbroker/gregor/broker/tasks"
 	"github.com/gregorbroker/gregor/controller/image"
@@ -65,10 +67,10 @@ type Manager struct {
 	mover      *mover
 	repairer   *repairer
 	fetchers   Fetchers
-	disks      *Disks
-	steps      *StepRunner
-	cleaner    atomic.Pointer[Cleaner] // nil until it has started
-	maxLag     atomic.Int64            // replica.lag.time.max.ms
+	disks      *disks.Set
+	steps      *disks.StepRunner
+	cleaner    atomic.Pointer[maintenance.Cleaner] // nil until it has started
+	maxLag     atomic.Int64                        // replica.lag.time.max.ms
 	fetches    fetchTimes
 	heartbeats heartbeats
 	quotas     replicationQuotas
@@ -166,9 +168,9 @@ func New(o Options) *Manager {
 	m.fetches.followers = authority.Followers{}
 	m.quotas.configure(o.Broker)
 	m.reporter, m.mover, m.repairer = newReporter(m), newMover(m), newRepairer(m)
-	m.disks = newDisks(DiskOptions{Logs: o.Logs, Config: m.broker.Load, Monotonic: o.Monotonic, Workers: m.workers,
+	m.disks = disks.New(disks.Options{Logs: o.Logs, Config: m.broker.Load, Monotonic: o.Monotonic, Workers: m.workers,
 		Log: m.log, Supervised: supervised, OnSpaceChange: m.spaceChanged})
-	m.steps = newStepRunner(m.disks)
+	m.steps = disks.NewStepRunner(m.disks)
 	m.defaults.Store(newTopicDefaults(m.LogConfig(o.Broker)))
 	m.image.Store(image.Empty())
 	m.fetchers = m.newFetchers()

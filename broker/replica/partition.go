@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/gregorbroker/gregor/broker/replica/authority"
+	"github.com/gregorbroker/gregor/broker/replica/disks"
 	"github.com/gregorbroker/gregor/broker/wait"
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/internal/bubble"
@@ -35,7 +36,7 @@ type Partition struct {
 
 	// home is the disk of the log, nil until the log is opened. holdsBack is set when that disk has had no space for the
 	// leader's records, until it has space again.
-	home      atomic.Pointer[Disk]
+	home      atomic.Pointer[disks.Disk]
 	holdsBack atomic.Bool
 	blocked   atomic.Int32 // number of callers of lockUnlessStalled that have given up, until the lock is free
 	released  bool         // the log was given up for deletion; guarded by leavingLogs.mu

@@ -1,13 +1,16 @@
 package replica
 
-import "github.com/gregorbroker/gregor/protocol/ids"
+import (
+	"github.com/gregorbroker/gregor/broker/replica/disks"
+	"github.com/gregorbroker/gregor/protocol/ids"
+)
 
 // Disks returns the state of the log directories.
-func (m *Manager) Disks() *Disks { return m.disks }
+func (m *Manager) Disks() *disks.Set { return m.disks }
 
 // disk returns the disk of the partition, nil if it is not known. While the log is not open, this is the disk on which
 // the log was found at startup, or else the one that the metadata names. It does not take p.mu.
-func (p *Partition) disk() *Disk {
+func (p *Partition) disk() *disks.Disk {
 	if d := p.home.Load(); d != nil {
 		return d
 	}
@@ -29,7 +32,7 @@ func (p *Partition) setDirectoryLocked(id ids.DirectoryID) {
 }
 
 // queueDisk returns the disk whose queues run the jobs of the partition's open log.
-func (p *Partition) queueDisk() *Disk {
+func (p *Partition) queueDisk() *disks.Disk {
 	if d := p.home.Load(); d != nil {
 		return d
 	}

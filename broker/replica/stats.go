@@ -5,6 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/gregorbroker/gregor/broker/replica/disks"
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/logdir"
@@ -69,7 +70,7 @@ func (m *Manager) Stats(ctx context.Context) []Stats {
 			parts = append(parts, p)
 		}
 	}
-	all, open := make([]Stats, len(parts)), map[*Disk][]int{}
+	all, open := make([]Stats, len(parts)), map[*disks.Disk][]int{}
 	for i, p := range parts {
 		d := p.disk()
 		all[i] = p.stats(img.Topics.ByID(p.TopicID()).Partition(p.index))

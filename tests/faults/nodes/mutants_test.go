@@ -97,7 +97,7 @@ var knownFaults = []knownFault{
 			New: "		if MUTANT && r.lostBy(member) {\n continue\n}\n if r.lostBy(member) {\n"}}},
 	{"a disk that hangs does not count as failed",
 		staged{1, plain + "partitions=6,log-dirs=1,tls=0", "records", "hung-disk"}, `hung-disk: hang: .* for progress: .*(writes to|reads of|producer)`,
-		[]mutant.Edit{{File: "broker/replica/disk_hangs.go",
+		[]mutant.Edit{{File: "broker/replica/disks/hangs.go",
 			Old: "if max(s.Quick, s.Slow) >= timeout {",
 			New: "if max(s.Quick, s.Slow) >= timeout && !MUTANT {"}}},
 	{"the controller waits for the hanging disk of its own broker",
@@ -105,7 +105,7 @@ var knownFaults = []knownFault{
 		[]mutant.Edit{{File: "controller/active/local_publisher.go",
 			Old: "func (p *localPublisher) enqueue(d *image.Delta, img *image.Image) {\n",
 			New: "func (p *localPublisher) enqueue(d *image.Delta, img *image.Image) {\n if MUTANT {\n p.apply(d, img)\n return\n}\n"}, {
-			File: "broker/replica/disk_steps.go",
+			File: "broker/replica/disks/steps.go",
 			Old:  "	if !all.disks.opts.Supervised {\n",
 			New:  "	if !all.disks.opts.Supervised || MUTANT {\n"}}},
 	{"a leader with a full disk stays the leader",

@@ -1,4 +1,4 @@
-package replica
+package disks
 
 import (
 	"sync"
@@ -27,7 +27,7 @@ type round struct {
 
 // StepRunner runs steps in order for each partition, and does not wait for those on a stalled disk.
 type StepRunner struct {
-	disks *Disks
+	disks *Set
 	late  atomic.Int32 // number of late queues
 
 	mu    sync.Mutex // guards the map and its queues; no other lock is acquired while mu is held
@@ -40,8 +40,8 @@ type stepQueue struct {
 	late    bool // Run has returned without them
 }
 
-// newStepRunner returns a runner for partitions on these disks.
-func newStepRunner(ds *Disks) *StepRunner { return &StepRunner{disks: ds} }
+// NewStepRunner returns a runner for partitions on these disks.
+func NewStepRunner(ds *Set) *StepRunner { return &StepRunner{disks: ds} }
 
 // AnyLate reports whether Run has returned without steps that still have not ended.
 func (all *StepRunner) AnyLate() bool { return all.late.Load() != 0 }

@@ -1,4 +1,4 @@
-package replica
+package disks
 
 import (
 	"sync"
@@ -22,16 +22,16 @@ func (d *Disk) QueueLoad(job func()) { d.loads.add(d.workers, maxParallelLoads, 
 // RunningLoads returns the number of jobs of QueueLoad that have a goroutine.
 func (d *Disk) RunningLoads() int { return d.loads.running() }
 
-// diskQueue has the jobs of one kind that wait for a disk. It has no goroutine while it is empty.
-type diskQueue struct {
+// jobQueue has the jobs of one kind that wait for a disk. It has no goroutine while it is empty.
+type jobQueue struct {
 	mu      sync.Mutex // no other lock is acquired while mu is held
 	jobs    []func()
 	workers int
 	closed  bool
 }
 
-// add runs a job in the background, on one of at most maxWorkers goroutines. The job is dropped if the manager stops.
-func (q *diskQueue) add(group *workers.Group, maxWorkers int, job func()) {
+// add runs a job in the background, on one of at most maxWorkers goroutines. The job is dropped if the workers stop.
+func (q *jobQueue) add(group *workers.Group, maxWorkers int, job func()) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.closed {
@@ -45,20 +45,20 @@ func (q *diskQueue) add(group *workers.Group, maxWorkers int, job func()) {
 }
 
 // running returns the number of jobs that have a goroutine.
-func (q *diskQueue) running() int {
+func (q *jobQueue) running() int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.workers
 }
 
-func (q *diskQueue) work() {
+func (q *jobQueue) work() {
 	for job := q.next(); job != nil; job = q.next() {
 		job()
 	}
 }
 
 // next removes the oldest job. If there is none, it returns nil, and the worker must end.
-func (q *diskQueue) next() (job func()) {
+func (q *jobQueue) next() (job func()) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if len(q.jobs) == 0 {
@@ -72,7 +72,7 @@ func (q *diskQueue) next() (job func()) {
 }
 
 // close drops the jobs that have not begun. No worker starts afterwards.
-func (q *diskQueue) close() {
+func (q *jobQueue) close() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.jobs, q.closed = nil, true

@@ -1,4 +1,4 @@
-package replica
+package disks
 
 import (
 	"time"
@@ -42,8 +42,8 @@ func (f *fullness) update(seen partlog.SpaceLevel, room bool, now int64) bool {
 	return true
 }
 
-// watchSpace follows the free space of a disk until the disk fails or the manager stops.
-func (ds *Disks) watchSpace(d *Disk) {
+// watchSpace follows the free space of a disk until the disk fails or the workers stop.
+func (ds *Set) watchSpace(d *Disk) {
 	var f fullness
 	for d.Err() == nil {
 		seen := max(d.SpaceLevel(), partlog.SpaceLevel(d.refused.Swap(0)))
@@ -65,7 +65,7 @@ func (d *Disk) hasRoom() bool {
 }
 
 // spaceChanged publishes the new level of a disk.
-func (ds *Disks) spaceChanged(d *Disk, level partlog.SpaceLevel) {
+func (ds *Set) spaceChanged(d *Disk, level partlog.SpaceLevel) {
 	if was := partlog.SpaceLevel(d.level.Swap(int32(level))); was == partlog.SpaceForAll {
 		ds.opts.Log.Warn("A log directory has no space for records; other replicas lead its partitions where enough of them are in sync: "+
 			"delete topics or records, lower retention, or add space", zap.String("dir", d.Path))
@@ -98,7 +98,7 @@ func (d *Disk) RecordRefusal(origin partlog.Origin, bytes int) {
 func (d *Disk) Fullness() partlog.SpaceLevel { return partlog.SpaceLevel(d.level.Load()) }
 
 // FullDirs returns the number of log directories that have no space for the records of clients.
-func (ds *Disks) FullDirs() (n int) {
+func (ds *Set) FullDirs() (n int) {
 	for _, d := range ds.all {
 		if d.level.Load() != int32(partlog.SpaceForAll) {
 			n++

@@ -1,4 +1,4 @@
-package replica
+package disks
 
 import (
 	"errors"
@@ -38,7 +38,7 @@ func HangTimeout(v *configs.Values) time.Duration {
 }
 
 // HungDir returns the path of a log directory that hangs and has not failed yet, or "".
-func (ds *Disks) HungDir() string {
+func (ds *Set) HungDir() string {
 	for _, d := range ds.all {
 		if d.hangs.Load() && d.Err() == nil {
 			return d.Path
@@ -47,15 +47,15 @@ func (ds *Disks) HungDir() string {
 	return ""
 }
 
-// watchHangs calls checkDisks until the manager stops.
-func (ds *Disks) watchHangs() {
+// watchHangs calls checkDisks until the workers stop.
+func (ds *Set) watchHangs() {
 	for ds.opts.Workers.Pause(hangInterval) {
 		ds.checkDisks()
 	}
 }
 
 // checkDisks finds the disks that hang, and takes them offline after log.dir.failure.timeout.ms. It does no I/O.
-func (ds *Disks) checkDisks() {
+func (ds *Set) checkDisks() {
 	timeout := HangTimeout(ds.opts.Config())
 	soon := min(hangsAfter, timeout/2)
 	for _, d := range ds.all {
@@ -92,12 +92,12 @@ func (d *Disk) StalledRecently(now int64) bool {
 }
 
 // AnyStalled reports whether an operation on any disk is stalled now.
-func (ds *Disks) AnyStalled() bool {
+func (ds *Set) AnyStalled() bool {
 	return slices.ContainsFunc(ds.all, func(d *Disk) bool { return d.Stalled() })
 }
 
 // Separated reports whether there is another disk to protect from one that hangs.
-func (ds *Disks) Separated() bool { return ds.opts.Supervised && len(ds.all) > 1 }
+func (ds *Set) Separated() bool { return ds.opts.Supervised && len(ds.all) > 1 }
 
 // RunUnless calls f on another goroutine and returns its result. It returns false if giveUp returns true first.
 func RunUnless[T any](giveUp func() bool, f func() T) (result T, ok bool) {
@@ -115,7 +115,7 @@ func RunUnless[T any](giveUp func() bool, f func() T) (result T, ok bool) {
 
 // UnlessHangs is for background tasks that serve all disks. It calls f and returns its result, or returns false if a
 // disk begins to hang meanwhile. f then continues in the background.
-func UnlessHangs[T any](ds *Disks, f func() T) (result T, ok bool) {
+func UnlessHangs[T any](ds *Set, f func() T) (result T, ok bool) {
 	if !ds.Separated() {
 		return f(), true
 	}
@@ -129,7 +129,7 @@ func UnlessHangs[T any](ds *Disks, f func() T) (result T, ok bool) {
 
 // giveUpAtStop reports whether one of the disks hangs. It takes such a disk offline, because a shutdown must not last until
 // log.dir.failure.timeout.ms.
-func (ds *Disks) giveUpAtStop(disks []*Disk) (hangs bool) {
+func (ds *Set) giveUpAtStop(disks []*Disk) (hangs bool) {
 	ds.checkDisks()
 	for _, d := range disks {
 		if d.hangs.Load() {
@@ -141,7 +141,7 @@ func (ds *Disks) giveUpAtStop(disks []*Disk) (hangs bool) {
 }
 
 // StopUnlessHung runs a part of the broker's shutdown. If a disk hangs, it returns without waiting for the end of that part.
-func (ds *Disks) StopUnlessHung(part func()) {
+func (ds *Set) StopUnlessHung(part func()) {
 	if !ds.opts.Supervised {
 		part()
 		return
@@ -153,8 +153,8 @@ func (ds *Disks) StopUnlessHung(part func()) {
 	})
 }
 
-// CloseLogs closes the log directories after Close, except for those that hang.
-func (ds *Disks) CloseLogs(brokerEpoch int64, hw func(ids.TopicPartition) (ids.Offset, bool)) error {
+// CloseLogs closes the log directories after the replica manager has closed, except for those that hang.
+func (ds *Set) CloseLogs(brokerEpoch int64, hw func(ids.TopicPartition) (ids.Offset, bool)) error {
 	online := func() []*Disk {
 		return slices.DeleteFunc(slices.Clone(ds.all), func(d *Disk) bool { return d.Err() != nil })
 	}

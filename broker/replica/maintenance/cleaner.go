@@ -1,4 +1,4 @@
-package replica
+package maintenance
 
 import (
 	"errors"
@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/gregorbroker/gregor/broker/replica/disks"
 	"github.com/gregorbroker/gregor/broker/replica/workers"
 	"github.com/gregorbroker/gregor/internal/machine"
 	"github.com/gregorbroker/gregor/protocol/configs"
@@ -25,7 +26,7 @@ const cleanerSlack = 300 * time.Millisecond
 // CleanerOptions configure a Cleaner. All fields except Requests are required.
 type CleanerOptions struct {
 	Logs    *logdir.Set
-	Disks   *Disks
+	Disks   *disks.Set
 	Workers *workers.Group
 	Log     *zap.Logger
 	Clock   func() int64 // ms since 1970
@@ -96,7 +97,7 @@ func (c *Cleaner) runThread(i int32) {
 		share.SpareRate = spareRequestRate(machine.Cores() - float64(threads))
 		share.LimitFactor = machine.PauseFactor()
 		used := share
-		cleaned, ok := UnlessHangs(c.opts.Disks, func() bool {
+		cleaned, ok := disks.UnlessHangs(c.opts.Disks, func() bool {
 			return !c.opts.Workers.Stopping() && c.CleanOne(c.opts.Clock(), used)
 		})
 		if !ok { // the cleaning may wait for a disk that hangs, and keeps its share

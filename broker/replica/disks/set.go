@@ -1,4 +1,4 @@
-package replica
+package disks
 
 import (
 	"sync/atomic"
@@ -21,16 +21,16 @@ type Disk struct {
 	refusedBytes atomic.Int64
 	refusal      chan struct{}
 
-	flushes, loads diskQueue
+	flushes, loads jobQueue
 	workers        *workers.Group
 
-	hangs     atomic.Bool  // see hung_disk.go
+	hangs     atomic.Bool  // see hangs.go
 	probing   atomic.Bool  // a probe has not returned yet
 	stalledAt atomic.Int64 // time at which appends or reads were last seen to stall, in ms; 0 for never
 }
 
-// DiskOptions configure a Disks. All fields are required.
-type DiskOptions struct {
+// Options configure a Set. All fields are required.
+type Options struct {
 	Logs      *logdir.Set
 	Config    func() *configs.Values // the broker's current configuration
 	Monotonic func() int64           // ms
@@ -42,15 +42,15 @@ type DiskOptions struct {
 	OnSpaceChange func(*Disk, partlog.SpaceLevel)
 }
 
-// Disks watches the log directories for disks that hang or are full. It is safe for concurrent use.
-type Disks struct {
-	opts DiskOptions
+// Set watches the log directories for disks that hang or are full. It is safe for concurrent use.
+type Set struct {
+	opts Options
 	all  []*Disk // in the order of log.dirs
 }
 
-// newDisks returns the disks of all log directories.
-func newDisks(o DiskOptions) *Disks {
-	ds := &Disks{opts: o}
+// New returns the disks of all log directories.
+func New(o Options) *Set {
+	ds := &Set{opts: o}
 	for _, d := range o.Logs.AllDirs() {
 		ds.all = append(ds.all, &Disk{Dir: d, workers: o.Workers, refusal: make(chan struct{}, 1)})
 	}
@@ -58,7 +58,7 @@ func newDisks(o DiskOptions) *Disks {
 }
 
 // Start watches the disks until the workers stop.
-func (ds *Disks) Start() {
+func (ds *Set) Start() {
 	ds.opts.Workers.Go(ds.watchHangs)
 	for _, d := range ds.all {
 		ds.opts.Workers.Go(func() { ds.watchSpace(d) })
@@ -66,7 +66,7 @@ func (ds *Disks) Start() {
 }
 
 // CloseQueues drops the flushes and loads that have not begun, and all later ones.
-func (ds *Disks) CloseQueues() {
+func (ds *Set) CloseQueues() {
 	for _, d := range ds.all {
 		d.flushes.close()
 		d.loads.close()
@@ -74,16 +74,16 @@ func (ds *Disks) CloseQueues() {
 }
 
 // All returns the disks in the order of log.dirs, including failed ones. The caller must not change the slice.
-func (ds *Disks) All() []*Disk { return ds.all }
+func (ds *Set) All() []*Disk { return ds.all }
 
 // OnlineDirs returns the log directories that have not failed. It does no I/O.
-func (ds *Disks) OnlineDirs() []*logdir.Dir { return ds.opts.Logs.OnlineDirs() }
+func (ds *Set) OnlineDirs() []*logdir.Dir { return ds.opts.Logs.OnlineDirs() }
 
 // OfflineDirs returns the number of log directories that have failed.
-func (ds *Disks) OfflineDirs() int { return len(ds.opts.Logs.OfflineDirs()) }
+func (ds *Set) OfflineDirs() int { return len(ds.opts.Logs.OfflineDirs()) }
 
 // ByID returns the disk of a log directory, also of a failed one. It returns nil if this broker has no such directory.
-func (ds *Disks) ByID(id ids.DirectoryID) *Disk {
+func (ds *Set) ByID(id ids.DirectoryID) *Disk {
 	for _, d := range ds.all {
 		if d.ID() == id && !id.IsZero() {
 			return d
