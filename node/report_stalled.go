@@ -68,7 +68,7 @@ func (h *reporter) refusedLogs() []extensions.StalledWork {
 	if h.n.broker == nil {
 		return nil
 	}
-	errs := h.n.broker.MetricSources().Replicas.RefusedLogs()
+	errs := h.n.broker.MetricSources().Replicas.FolderNameConflicts()
 	if len(errs) == 0 {
 		return nil
 	}

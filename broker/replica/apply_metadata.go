@@ -21,16 +21,16 @@ import (
 // image.Publisher. It leaves all work on files to other goroutines, because the next change may be a failover.
 func (m *Manager) Apply(d *image.Delta, img *image.Image) {
 	retiered := m.recordTieredTopics(d, img)
-	m.departures.addLastCopies(d, img)
-	m.departures.collectEvidence(d)
+	m.removed.addLastCopies(d, img)
+	m.removed.collectEvidence(d)
 	m.image.Store(img)
 	m.fetchers.Resize()
 	defer m.track(func(t *authority.Tracker, _ int64) { t.MetadataApplied(img.Provenance.Last.Offset) })
 	if t := d.Topics(); t != nil {
 		local := t.Local(m.opts.Node)
-		local.Deleted = append(local.Deleted, m.departures.outdatedReplicas(d, local.Followers)...)
+		local.Deleted = append(local.Deleted, m.removed.staleCompactedReplicas(d, local.Followers)...)
 		m.deletePartitions(d, local.Deleted)
-		m.departures.dropLastCopies(local.Leaders, local.Followers, local.Deleted)
+		m.removed.dropLastCopies(local.Leaders, local.Followers, local.Deleted)
 		m.dropCounters(t.Deleted)
 		if len(local.Deleted) > 0 {
 			m.workers.Schedule(m.finishRemovals)
@@ -65,6 +65,19 @@ func (m *Manager) Apply(d *image.Delta, img *image.Image) {
 	// and then send no new position. High watermarks no longer wait for the followers on a fenced broker.
 	if c := d.Cluster(); c != nil && len(c.Brokers) > 0 {
 		m.CheckFollowers()
+	}
+}
+
+// replays reports whether the metadata that Apply gets may be older than the logs.
+func (m *Manager) replays() bool { return !m.registered.Load() && !m.straysSought.Load() }
+
+// hasCaughtUp reports whether the metadata that Apply gets is new. Before that, a starting broker replays old changes.
+func (m *Manager) hasCaughtUp() bool {
+	select {
+	case <-m.caughtUp:
+		return true
+	default:
+		return false
 	}
 }
 
@@ -177,7 +190,7 @@ func (m *Manager) createLogs(partitions []*Partition) {
 	steps := make([]disks.Step, len(partitions))
 	for i, p := range partitions {
 		steps[i] = p.step(func(p *Partition) {
-			if _, err := p.opened(); err != nil && !p.retired.Load() && !errors.Is(err, errWaits) {
+			if _, err := p.opened(); err != nil && !p.retired.Load() && !errors.Is(err, errAwaitsMetadata) {
 				m.log.Error("Cannot create the log of a partition", zap.Stringer("partition", p.TP()), zap.Error(err))
 			}
 			if m.disks.Separated() {
@@ -260,20 +273,22 @@ func (m *Manager) getOrCreate(reg *image.Topic, index int32) *Partition {
 }
 
 func (m *Manager) deletePartitions(d *image.Delta, deleted []image.LocalPartition) {
-	m.markLeaving(d, deleted)
+	m.reserveNames(d, deleted)
 	steps := make([]disks.Step, len(deleted))
 	for i, l := range deleted {
-		how := m.departures.departureOf(d, l)
+		how := m.removed.removalOf(d, l)
 		m.mu.RLock()
 		t := m.byID[l.Topic.ID]
 		m.mu.RUnlock()
-		steps[i] = disks.Step{Key: replicaKey(l.Topic.ID, l.Index), Do: func() { m.deletePartition(t, l.Topic, l.Index, how) }}
+		steps[i] = disks.Step{Key: replicaKey(l.Topic.ID, l.Index), Do: func() {
+			m.deletePartition(t, l.Topic, l.Index, how)
+		}}
 	}
 	m.steps.Run(steps)
 }
 
 // deletePartition removes a partition from this broker. finishRemovals deletes its log, or sets it aside.
-func (m *Manager) deletePartition(t *topic, reg *image.Topic, index int32, how departure) {
+func (m *Manager) deletePartition(t *topic, reg *image.Topic, index int32, how removal) {
 	p := m.detach(t, reg, index)
 	if p == nil {
 		return

@@ -169,13 +169,3 @@ func (p *Partition) noteShrinkLocked(reg *image.Partition, was, proposed []ids.N
 		p.m.incidents.add(kind, p.TP(), 0, zap.Int32s("removed", left), zap.Int("in sync", len(reg.ISR)), zap.Int("replicas", len(reg.Replicas)))
 	}
 }
-
-// hasCaughtUp reports whether the metadata that Apply gets is new. Before that, a starting broker replays old changes.
-func (m *Manager) hasCaughtUp() bool {
-	select {
-	case <-m.caughtUp:
-		return true
-	default:
-		return false
-	}
-}

@@ -54,7 +54,7 @@ type Options struct {
 // Manager holds the partitions of this broker. Apply must be called from one goroutine; all
 // other methods are safe for concurrent use.
 type Manager struct {
-	Deleted     DeletedLogs
+	Deleted     DeletedTopics
 	Impairments *Impairments
 	Delays      *Delays
 
@@ -79,7 +79,7 @@ type Manager struct {
 	incidents  incidents
 	refused    refusedBatches
 	workers    *workers.Group
-	leaving    leavingLogs
+	reserved   reservedNames
 	caughtUp   chan struct{} // closed by MarkStrays, when the metadata has caught up
 
 	remote Remote // nil without remote storage
@@ -93,7 +93,7 @@ type Manager struct {
 	registered atomic.Bool
 	// straysSought is set before MarkStrays reads the image.
 	straysSought atomic.Bool
-	departures   departures
+	removed      removedReplicas
 	// tieredLogged has the names of the tiered topics that were logged. Only Apply uses it.
 	tieredLogged map[string]bool
 
@@ -150,9 +150,9 @@ func New(o Options) *Manager {
 		m.log = zap.NewNop()
 	}
 	m.incidents.log = m.log
-	m.departures.m, m.departures.leaderless = m, map[ids.TopicIDPartition]bool{}
-	o.Logs.Retired.OnRemoval(m.departures.logRemovals)
-	m.Deleted = DeletedLogs{m}
+	m.removed.m, m.removed.leaderless = m, map[ids.TopicIDPartition]bool{}
+	o.Logs.Retired.OnRemoval(m.removed.logRemovals)
+	m.Deleted = DeletedTopics{m}
 	m.Impairments = newImpairments(m)
 	m.Delays = newDelays(m)
 	o.Logs.Retired.Waiting.SetStatusSource(m.Deleted.status)
@@ -272,7 +272,7 @@ func (m *Manager) openLog(p *Partition) (*partlog.Log, ids.DirectoryID, error) {
 		return nil, ids.UnassignedDir, errDiskHangs
 	}
 	if m.replays() && m.opts.Logs.Retired.Waiting.Has(ids.TopicIDPartition{Topic: p.topic.id, Partition: p.index}) {
-		return nil, ids.UnassignedDir, errWaits
+		return nil, ids.UnassignedDir, errAwaitsMetadata
 	}
 	var dir *logdir.Dir
 	id := ids.UnassignedDir
@@ -317,7 +317,7 @@ func (m *Manager) checkTopicID(p *Partition, reg *image.Partition) error {
 		return nil
 	}
 	if otherWillLead {
-		return errWaits
+		return errAwaitsMetadata
 	}
 	m.incidents.add(topicIDLost, p.TP(), 0)
 	if err := m.opts.Logs.RemoveNow(p.TP()); err != nil {

@@ -39,8 +39,8 @@ type Partition struct {
 	home      atomic.Pointer[disks.Disk]
 	holdsBack atomic.Bool
 	blocked   atomic.Int32 // number of callers of lockUnlessStalled that have given up, until the lock is free
-	released  bool         // the log was given up for deletion; guarded by leavingLogs.mu
-	departure departure    // guarded by leavingLogs.mu
+	released  bool         // the log was given up for deletion; guarded by reservedNames.mu
+	removal   removal      // guarded by reservedNames.mu
 	wasInSync atomic.Bool  // this process has had the replica in the ISR, before the latest change of the partition
 	proposing atomic.Bool  // the controller may have a larger ISR than the metadata, see core.proposed
 

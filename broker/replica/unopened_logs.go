@@ -103,7 +103,7 @@ func (m *Manager) openNextLogs(rest []unopenedLog) int {
 			_, err := p.opened()
 			return err
 		})
-		if !ok || errors.Is(err, errWaits) {
+		if !ok || errors.Is(err, errAwaitsMetadata) {
 			continue
 		}
 		if err != nil && !p.retired.Load() {

@@ -1,6 +1,6 @@
 // Package retired decides what becomes of the folder of a replica that a broker no longer uses, and names such folders.
-// It is PURE. Package broker/replica finds the evidence in the metadata (departures.go), and logdir.Register carries
-// the decisions out (register.go).
+// It is PURE. Package broker/replica finds the evidence in the metadata (removed_replicas.go), and logdir.Register
+// carries the decisions out (register.go).
 //
 //	fate.go        whether a folder is deleted, waits for an undelete, is compared with the leader, or is kept
 //	comparison.go  whether the leader has the records of a stray
@@ -23,7 +23,7 @@
 //   - Keep (-stray): also a folder without a topic id. That one is deleted if it has no records, or the leader has the
 //     same bytes.
 //
-// broker/replica/testdata/departures.txt and storage/logdir/testdata/fates.txt show every case.
+// broker/replica/testdata/removed_replicas.txt and storage/logdir/testdata/fates.txt show every case.
 //
 // # Deleted topics
 //

@@ -121,7 +121,7 @@ func folderAfter(t *testing.T, replayed, later []departureEvent) string {
 }
 
 // The events before "START" are replayed by the starting broker, and the others happen while it runs.
-func TestDeparturesAreAsRecorded(t *testing.T) {
+func TestRemovedReplicasAreAsRecorded(t *testing.T) {
 	var got strings.Builder
 	for _, events := range departureHistories() {
 		var names []string
@@ -133,7 +133,7 @@ func TestDeparturesAreAsRecorded(t *testing.T) {
 			fmt.Fprintf(&got, "%-50s %s\n", history, folderAfter(t, events[:start], events[start:]))
 		}
 	}
-	const file = "testdata/departures.txt"
+	const file = "testdata/removed_replicas.txt"
 	if *rewrite {
 		if err := os.WriteFile(file, []byte(got.String()), 0o644); err != nil {
 			t.Fatal(err)

@@ -38,6 +38,25 @@ var (
 	errLeaderEnds  = errors.New("the leader has no committed record")
 )
 
+// MarkStrays retires the folders of partitions that the metadata does not assign to this broker. It must be called
+// once, when a starting broker has caught up with the metadata. It compares topic names only: a folder of an older
+// topic with the same name is retired when the log is opened.
+func (m *Manager) MarkStrays() {
+	defer close(m.caughtUp)
+	m.straysSought.Store(true)
+	img := m.Image()
+	m.removed.deleteStaleCompactedLogs(img)
+	m.noteVanished()
+	isOwn := func(tp ids.TopicPartition) bool { return img.Topics.Partition(tp).Has(m.opts.Node) }
+	strays := slices.DeleteFunc(append(m.opts.Logs.Unopened(), m.opts.Logs.Futures()...), isOwn)
+	defer m.incidents.write(strayLog)
+	if err := m.opts.Logs.RemoveNow(strays...); err != nil {
+		m.log.Error("Cannot rename the directory of a stray partition", zap.Error(err))
+	}
+	m.Deleted.findShadowed(img)
+	m.openSimilarNames(img)
+}
+
 // strayRemover deletes the stray replicas whose records the leader has. It waits until all replicas are in sync, and
 // reads both logs. retired.Comparison decides.
 type strayRemover struct{ m *Manager }
@@ -83,7 +102,7 @@ func (r strayRemover) settle(s *strayCandidate) bool {
 	if p == nil || r.m.opts.Monotonic() < s.due || s.Dir.Err() != nil || r.m.workers.Stopping() {
 		return false
 	}
-	c := comparison{m: r.m, topic: t, stray: s.StrayReplica}
+	c := strayComparison{m: r.m, topic: t, stray: s.StrayReplica}
 	err := c.run(p.Leader)
 	topicNow, now := r.inSync(s)
 	sameLeader := now != nil && topicNow.ID == t.ID && now.LeaderEpoch == p.LeaderEpoch
@@ -117,8 +136,8 @@ func (r strayRemover) settle(s *strayCandidate) bool {
 	return true
 }
 
-// comparison reads the batches of one stray and the committed batches of a leader.
-type comparison struct {
+// strayComparison reads the batches of one stray and the committed batches of a leader.
+type strayComparison struct {
 	m     *Manager
 	topic *image.Topic
 	stray logdir.StrayReplica
@@ -134,7 +153,7 @@ type comparison struct {
 }
 
 // run returns nil if the stray has no record that the partition should have and lacks, except in its tails.
-func (c *comparison) run(leader ids.NodeID) error {
+func (c *strayComparison) run(leader ids.NodeID) error {
 	segments, err := c.stray.Segments()
 	if err != nil {
 		return err
@@ -167,7 +186,7 @@ func (c *comparison) run(leader ids.NodeID) error {
 	return nil
 }
 
-func (c *comparison) compareSegment(name string) error {
+func (c *strayComparison) compareSegment(name string) error {
 	c.fetched = nil
 	err := c.stray.EachBatch(name, c.compare)
 	how := retired.Failed
@@ -188,7 +207,7 @@ func (c *comparison) compareSegment(name string) error {
 
 // compareRemains compares a file of a stray without a topic id, which a power cut has usually damaged. Invalid bytes before a
 // batch that the leader has are from the leader's history too. Those after the last batch are compared with the leader's bytes.
-func (c *comparison) compareRemains(name string) error {
+func (c *strayComparison) compareRemains(name string) error {
 	c.fetched = nil
 	next := ids.NoOffset
 	return c.stray.EachWholeBatch(name, func(h segment.Header, stored *io.SectionReader) error {
@@ -213,7 +232,7 @@ func firstOffsetOf(name string, contents io.ReaderAt) ids.Offset {
 }
 
 // compareTorn compares bytes that are no whole batch with the leader's batches from an offset on.
-func (c *comparison) compareTorn(offset ids.Offset, torn *io.SectionReader) error {
+func (c *strayComparison) compareTorn(offset ids.Offset, torn *io.SectionReader) error {
 	for left := torn.Size(); left > 0; {
 		if offset < c.start {
 			return fmt.Errorf("%w: offset %d", errLeaderLacks, offset)
@@ -238,7 +257,7 @@ func (c *comparison) compareTorn(offset ids.Offset, torn *io.SectionReader) erro
 	return nil
 }
 
-func (c *comparison) compare(h segment.Header, stored *io.SectionReader) error {
+func (c *strayComparison) compare(h segment.Header, stored *io.SectionReader) error {
 	c.rules.Begin(h)
 	for h.Last >= c.start {
 		theirs, _, err := c.decoder.Next(c.fetched)
@@ -272,7 +291,7 @@ func (c *comparison) compare(h segment.Header, stored *io.SectionReader) error {
 }
 
 // fetch reads at least one batch from the offset on, or learns that the leader's log begins after it.
-func (c *comparison) fetch(offset ids.Offset) error {
+func (c *strayComparison) fetch(offset ids.Offset) error {
 	ctx, cancel := conn.WithSilenceTimeout(c.m.workers.Context(), peerTimeout)
 	defer cancel()
 	for c.m.workers.Pause(strayFetchPause) && ctx.Err() == nil {
@@ -298,7 +317,7 @@ func (c *comparison) fetch(offset ids.Offset) error {
 	return fmt.Errorf("the leader returns no records at offset %d", offset)
 }
 
-func (c *comparison) readStart(ctx context.Context) error {
+func (c *strayComparison) readStart(ctx context.Context) error {
 	start, err := c.peers.logStart(ctx, c.leader)
 	if err == nil {
 		c.start, c.fetched = start, nil

@@ -10,12 +10,13 @@ import (
 	"github.com/gregorbroker/gregor/storage/logdir/retired"
 )
 
-// deleteOutdatedLogs deletes the compacted logs of replicas that a reassignment is adding to this broker. The partition may have
-// been moved away and back while the broker was down. The other replicas have then dropped tombstones that the old log lacks.
+// deleteStaleCompactedLogs deletes the compacted logs of replicas that a reassignment is adding to this broker. The
+// partition may have been moved away and back while the broker was down. The other replicas have then dropped
+// tombstones that the old log lacks.
 //
 // It must be called when a starting broker has caught up with the metadata: the broker is still fenced and has not fetched, so
 // these replicas cannot join the ISR meanwhile. The leader has a complete copy, unless the log is newer than the metadata.
-func (x *departures) deleteOutdatedLogs(img *image.Image) {
+func (x *removedReplicas) deleteStaleCompactedLogs(img *image.Image) {
 	m, deleted := x.m, 0
 	for _, tp := range m.opts.Logs.Unopened() {
 		reg := img.Topics.Partition(tp)
@@ -35,11 +36,14 @@ func (x *departures) deleteOutdatedLogs(img *image.Image) {
 	}
 }
 
-// outdatedReplicas returns the compacted replicas that may have left this broker and returned within one delta. That happens to a
-// running broker that was cut off. They must be removed before they are assigned again, as if there had been two deltas.
+// staleCompactedReplicas returns the compacted replicas that may have left this broker and returned within one delta.
+// That happens to a running broker that was cut off. They must be removed before they are assigned again, as if there
+// had been two deltas.
 //
 // Without a leader, such a log may be the last copy. It then stays until there is a leader, and so does that of a starting broker.
-func (x *departures) outdatedReplicas(d *image.Delta, followers []image.LocalPartition) (outdated []image.LocalPartition) {
+func (x *removedReplicas) staleCompactedReplicas(
+	d *image.Delta, followers []image.LocalPartition,
+) (stale []image.LocalPartition) {
 	m, left := x.m, map[ids.TopicIDPartition]bool{}
 	for _, r := range d.Removals() {
 		if r.Broker == m.opts.Node && !m.replays() {
@@ -48,7 +52,7 @@ func (x *departures) outdatedReplicas(d *image.Delta, followers []image.LocalPar
 	}
 	for _, l := range followers {
 		key := replicaKey(l.Topic.ID, l.Index)
-		// The entry also remains if this broker was elected. Its log is then no longer outdated.
+		// The entry also remains if this broker was elected. Its log is then no longer stale.
 		waited := x.leaderless[key] && l.Old != nil && !l.Old.HasLeader()
 		returned := l.Old != nil && (d.IsSnapshot() || left[key] || waited)
 		delete(x.leaderless, key)
@@ -58,10 +62,10 @@ func (x *departures) outdatedReplicas(d *image.Delta, followers []image.LocalPar
 		case !l.New.HasLeader() && (returned || !m.hasCaughtUp()):
 			x.leaderless[key] = true
 		case returned && !m.replays() && m.topicConfig(l.Topic.Name).Log.Compact:
-			outdated = append(outdated, l)
+			stale = append(stale, l)
 		}
 	}
-	return outdated
+	return stale
 }
 
 // isBeingAdded reports whether a reassignment adds a replica that no election relies on.

@@ -8,18 +8,19 @@ import (
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
-// leavingLogs has the deleted partitions that have not given up their logs yet, oldest first. Logs are found by name, so a
-// new partition of the same name must not open one meanwhile. This lasts long only if a disk hangs.
-type leavingLogs struct {
+// reservedNames keeps a recreated partition from opening the log of its deleted predecessor, because logs are found by
+// name. It lists the deleted partitions that have not released their logs yet, oldest first. A name stays reserved
+// for long only if a disk hangs.
+type reservedNames struct {
 	mu     sync.Mutex // acquired after Manager.mu and Partition.mu; not held during I/O
 	byName map[ids.TopicPartition][]*Partition
 }
 
-// markLeaving records partitions before the steps that delete them.
-func (m *Manager) markLeaving(d *image.Delta, deleted []image.LocalPartition) {
+// reserveNames reserves the names of partitions before the steps that delete them.
+func (m *Manager) reserveNames(d *image.Delta, deleted []image.LocalPartition) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	all := &m.leaving
+	all := &m.reserved
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	for _, l := range deleted {
@@ -27,7 +28,7 @@ func (m *Manager) markLeaving(d *image.Delta, deleted []image.LocalPartition) {
 		if p == nil || p.released || slices.Contains(all.byName[p.TP()], p) {
 			continue
 		}
-		p.departure = m.departures.departureOf(d, l)
+		p.removal = m.removed.removalOf(d, l)
 		if all.byName == nil {
 			all.byName = map[ids.TopicPartition][]*Partition{}
 		}
@@ -36,10 +37,10 @@ func (m *Manager) markLeaving(d *image.Delta, deleted []image.LocalPartition) {
 }
 
 // releaseLog queues the log of a deleted partition for removal, once.
-func (m *Manager) releaseLog(p *Partition, how departure) {
-	m.leaving.mu.Lock()
-	defer m.leaving.mu.Unlock()
-	p.departure = how // a late step may have created the partition after markLeaving
+func (m *Manager) releaseLog(p *Partition, how removal) {
+	m.reserved.mu.Lock()
+	defer m.reserved.mu.Unlock()
+	p.removal = how // a late step may have created the partition after reserveNames
 	m.releaseLogLocked(p)
 }
 
@@ -48,10 +49,10 @@ func (m *Manager) releaseLogLocked(p *Partition) {
 		return
 	}
 	p.released = true
-	all, tp := &m.leaving, p.TP()
+	all, tp := &m.reserved, p.TP()
 	list := all.byName[tp]
 	if len(list) == 0 || list[0] == p { // otherwise the log of this name is that of an older partition
-		m.departures.removeLog(p)
+		m.removed.removeLog(p)
 	}
 	if list = slices.DeleteFunc(list, func(other *Partition) bool { return other == p }); len(list) > 0 {
 		all.byName[tp] = list
@@ -63,10 +64,10 @@ func (m *Manager) releaseLogLocked(p *Partition) {
 // nameIsFree reports whether p may open its log. It takes the name from a deleted partition whose disk has failed, because
 // the lock of that partition may never be free again.
 func (m *Manager) nameIsFree(p *Partition) bool {
-	m.leaving.mu.Lock()
-	defer m.leaving.mu.Unlock()
+	m.reserved.mu.Lock()
+	defer m.reserved.mu.Unlock()
 	for {
-		list := m.leaving.byName[p.TP()]
+		list := m.reserved.byName[p.TP()]
 		if len(list) == 0 || list[0] == p {
 			return true
 		}

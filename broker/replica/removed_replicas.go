@@ -12,52 +12,30 @@ import (
 	"github.com/gregorbroker/gregor/storage/logdir/retired"
 )
 
-// departures finds the replicas that leave this broker, and what the metadata says about each. Package retired decides
-// the fate of their folders from that (fate.go), and logdir.Register renames them.
+// removedReplicas finds the replicas that the metadata removes from this broker, and the cause of each removal. Package
+// retired decides from that whether their folders are deleted (fate.go), and logdir.Register renames them.
 //
-// A running broker gives a log up when it applies the change (departureOf, removeLog). A starting broker replays old
+// A running broker gives a log up when it applies the change (removalOf, removeLog). A starting broker replays old
 // metadata, in which a name may belong to an earlier topic or replica. So it only collects evidence (collectEvidence),
 // and gives up all folders that are not its own when it has caught up (Manager.MarkStrays).
-type departures struct {
+type removedReplicas struct {
 	m *Manager
 	// lastCopies has the replicaKey of each replica for which retired.Departure.LastCopy holds.
 	lastCopies sync.Map
-	// leaderless has the replicas for which outdatedReplicas waits for a leader. Only Apply uses it.
+	// leaderless has the replicas for which staleCompactedReplicas waits for a leader. Only Apply uses it.
 	leaderless map[ids.TopicIDPartition]bool
 }
 
-// departure is what a Partition keeps of its retired.Departure until it gives up its log.
-type departure struct {
+// removal is what a Partition keeps of its retired.Departure until it gives up its log.
+type removal struct {
 	cause    retired.Cause
 	lastCopy bool
 	replayed bool // the metadata is from before this process, so MarkStrays decides
 }
 
-// replays reports whether the metadata that Apply gets may be older than the logs.
-func (m *Manager) replays() bool { return !m.registered.Load() && !m.straysSought.Load() }
-
-// MarkStrays retires the folders of partitions that the metadata does not assign to this broker. It must be called
-// once, when a starting broker has caught up with the metadata. It compares topic names only: a folder of an older
-// topic with the same name is retired when the log is opened.
-func (m *Manager) MarkStrays() {
-	defer close(m.caughtUp)
-	m.straysSought.Store(true)
-	img := m.Image()
-	m.departures.deleteOutdatedLogs(img)
-	m.noteVanished()
-	isOwn := func(tp ids.TopicPartition) bool { return img.Topics.Partition(tp).Has(m.opts.Node) }
-	strays := slices.DeleteFunc(append(m.opts.Logs.Unopened(), m.opts.Logs.Futures()...), isOwn)
-	defer m.incidents.write(strayLog)
-	if err := m.opts.Logs.RemoveNow(strays...); err != nil {
-		m.log.Error("Cannot rename the directory of a stray partition", zap.Error(err))
-	}
-	m.Deleted.findShadowed(img)
-	m.openSimilarNames(img)
-}
-
 // collectEvidence passes on the removals that a starting broker replays. Without them, the folders of topics that were
 // deleted in its absence would stay as strays.
-func (x *departures) collectEvidence(d *image.Delta) {
+func (x *removedReplicas) collectEvidence(d *image.Delta) {
 	if !x.m.replays() {
 		return
 	}
@@ -76,21 +54,21 @@ func (x *departures) collectEvidence(d *image.Delta) {
 	}
 }
 
-func (x *departures) departureOf(d *image.Delta, l image.LocalPartition) departure {
+func (x *removedReplicas) removalOf(d *image.Delta, l image.LocalPartition) removal {
 	switch {
 	case x.m.replays():
-		return departure{cause: retired.NoRecord, replayed: true}
+		return removal{cause: retired.NoRecord, replayed: true}
 	case d.IsSnapshot():
-		return departure{cause: retired.NoRecord}
+		return removal{cause: retired.NoRecord}
 	case l.New == nil:
-		return departure{cause: retired.TopicDeleted}
+		return removal{cause: retired.TopicDeleted}
 	}
-	return departure{cause: retired.Moved, lastCopy: x.isLastCopy(l.Topic.ID, l.Index)}
+	return removal{cause: retired.Moved, lastCopy: x.isLastCopy(l.Topic.ID, l.Index)}
 }
 
 // removeLog takes the log of a partition that has left out of the log directories.
-func (x *departures) removeLog(p *Partition) {
-	how := p.departure
+func (x *removedReplicas) removeLog(p *Partition) {
+	how := p.removal
 	if how.replayed && p.log.Load() == nil {
 		return
 	}
@@ -98,13 +76,13 @@ func (x *departures) removeLog(p *Partition) {
 	x.m.opts.Logs.RemovePartition(p.TP(), d.Evidence()...)
 }
 
-func (x *departures) isLastCopy(topic ids.TopicID, index int32) bool {
+func (x *removedReplicas) isLastCopy(topic ids.TopicID, index int32) bool {
 	_, found := x.lastCopies.Load(replicaKey(topic, index))
 	return found
 }
 
-// addLastCopies must be called before the departures of the delta are decided.
-func (x *departures) addLastCopies(d *image.Delta, img *image.Image) {
+// addLastCopies must be called before the removals of the delta are decided.
+func (x *removedReplicas) addLastCopies(d *image.Delta, img *image.Image) {
 	self := x.m.opts.Node
 	for _, e := range d.UncleanElections() {
 		if slices.Contains(e.Replicas, self) {
@@ -126,7 +104,7 @@ func (x *departures) addLastCopies(d *image.Delta, img *image.Image) {
 
 // dropLastCopies forgets the replicas that are in sync again or have left. While the broker replays metadata, their logs
 // do not leave yet.
-func (x *departures) dropLastCopies(changed ...[]image.LocalPartition) {
+func (x *removedReplicas) dropLastCopies(changed ...[]image.LocalPartition) {
 	self, replays := x.m.opts.Node, x.m.replays()
 	for _, list := range changed {
 		for _, l := range list {
@@ -139,7 +117,7 @@ func (x *departures) dropLastCopies(changed ...[]image.LocalPartition) {
 }
 
 // logRemovals writes one line for the deleted replicas of each topic, and reports the strays.
-func (x *departures) logRemovals(list []logdir.Removed) {
+func (x *removedReplicas) logRemovals(list []logdir.Removed) {
 	var partitions []int32
 	for i, r := range list {
 		if r.Fate == retired.Compare || r.Fate == retired.Keep {

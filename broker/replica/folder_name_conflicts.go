@@ -9,9 +9,9 @@ import (
 	"github.com/gregorbroker/gregor/storage/partlog"
 )
 
-// RefusedLogs returns an error for each partition that cannot have its folder. It tries to open these logs again, because
-// the other topic may have been deleted.
-func (m *Manager) RefusedLogs() (errs []error) {
+// FolderNameConflicts returns an error for each partition whose folder name belongs to another topic, or is reserved
+// by Windows. It tries to open these logs again, because the other topic may have been deleted.
+func (m *Manager) FolderNameConflicts() (errs []error) {
 	for _, tp := range m.opts.Logs.Names.Refused() {
 		if err := m.tryOpen(tp); errors.Is(err, partlog.ErrFolderRefused) {
 			errs = append(errs, err)

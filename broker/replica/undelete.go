@@ -16,13 +16,13 @@ import (
 	"go.uber.org/zap"
 )
 
-// errWaits keeps a log closed until newer metadata shows whether its topic still exists.
-var errWaits = fmt.Errorf("%w: the log may belong to a deleted topic", ErrNotLeader)
+// errAwaitsMetadata keeps a log closed until newer metadata shows whether its topic still exists.
+var errAwaitsMetadata = fmt.Errorf("%w: the log may belong to a deleted topic", ErrNotLeader)
 
-// DeletedLogs connects the metadata of deleted topics with their logs in logdir.Waiting.
-type DeletedLogs struct{ m *Manager }
+// DeletedTopics connects the topics that an undelete can restore with their logs in logdir.Waiting.
+type DeletedTopics struct{ m *Manager }
 
-func (x DeletedLogs) status(key ids.TopicIDPartition) retired.Status {
+func (x DeletedTopics) status(key ids.TopicIDPartition) retired.Status {
 	img := x.m.Image()
 	s := retired.Status{Metadata: img.Provenance.Last}
 	if t := img.Deleted(key.Topic); t != nil {
@@ -41,7 +41,7 @@ func (x DeletedLogs) status(key ids.TopicIDPartition) retired.Status {
 }
 
 // mayBeCompacted reports whether a topic that waits or has returned is compacted, or is unknown.
-func (x DeletedLogs) mayBeCompacted(id ids.TopicID) bool {
+func (x DeletedTopics) mayBeCompacted(id ids.TopicID) bool {
 	img := x.m.Image()
 	if t := img.Deleted(id); t != nil {
 		return x.m.defaults.Load().config(t.Settings()).Log.Compact
@@ -51,13 +51,13 @@ func (x DeletedLogs) mayBeCompacted(id ids.TopicID) bool {
 }
 
 // needs is false for a replica that has left this broker since the topic's return, also if it is coming back.
-func (x DeletedLogs) needs(reg *image.Partition) bool {
+func (x DeletedTopics) needs(reg *image.Partition) bool {
 	return reg.Has(x.m.opts.Node) && !isBeingAdded(reg, x.m.opts.Node)
 }
 
 // findShadowed is for a starting broker. The folder of a deleted topic may have the name of a new partition, whose log is
 // opened here, so that the folder begins to wait.
-func (x DeletedLogs) findShadowed(img *image.Image) {
+func (x DeletedTopics) findShadowed(img *image.Image) {
 	names := map[string]bool{}
 	for _, id := range img.DeletedIDs() {
 		if t := img.Deleted(id); t != nil {
@@ -76,7 +76,7 @@ func (x DeletedLogs) findShadowed(img *image.Image) {
 }
 
 // review gives up the logs of purged topics, and opens those of topics that have returned.
-func (x DeletedLogs) review() {
+func (x DeletedTopics) review() {
 	if !x.m.hasCaughtUp() {
 		return
 	}
@@ -94,7 +94,7 @@ func (x DeletedLogs) review() {
 }
 
 // Describe lists all deleted topics if the id is zero. Otherwise it examines the logs of that topic.
-func (x DeletedLogs) Describe(id ids.TopicID) extensions.DeletedReport {
+func (x DeletedTopics) Describe(id ids.TopicID) extensions.DeletedReport {
 	img, list := x.m.Image(), []ids.TopicID{id}
 	r := extensions.DeletedReport{Offset: img.Provenance.Last.Offset, WithoutUndelete: img.Cluster.WithoutUndelete()}
 	if id.IsZero() {
@@ -116,13 +116,15 @@ func (x DeletedLogs) Describe(id ids.TopicID) extensions.DeletedReport {
 		if held != nil {
 			r.Held = held.Error()
 		}
-		r.Copies, _ = disks.UnlessHangs(x.m.disks, func() []*logdir.Copy { return x.m.opts.Logs.Retired.Waiting.Examine(id, t.Partitions) })
+		r.Copies, _ = disks.UnlessHangs(x.m.disks, func() []*logdir.Copy {
+			return x.m.opts.Logs.Retired.Waiting.Examine(id, t.Partitions)
+		})
 	}
 	return r
 }
 
 // Held returns an error while an open file prevents the rename of a deleted partition's folder.
-func (x DeletedLogs) Held() error {
+func (x DeletedTopics) Held() error {
 	_, held := x.m.opts.Logs.Retired.Queued("")
 	return held
 }
@@ -134,7 +136,7 @@ func reportOf(t *image.DeletedTopic, returnedAs string) extensions.DeletedTopic 
 
 // WriteMarker appends a marker to a waiting log, unless the transaction has ended. Each replica uses a leader epoch of its own.
 // So it truncates the marker like any follower if the topic returns from another replica.
-func (x DeletedLogs) WriteMarker(m extensions.DeletedMarker) error {
+func (x DeletedTopics) WriteMarker(m extensions.DeletedMarker) error {
 	t := x.m.Image().Deleted(m.ID)
 	if t == nil || t.LeaderEpoch != m.LeaderEpoch {
 		return errors.New("the topic no longer waits")
