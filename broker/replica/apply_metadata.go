@@ -179,7 +179,7 @@ func (n *newLogs) create() {
 // finishRemovals renames the directories of deleted partitions.
 func (m *Manager) finishRemovals() {
 	if err := m.opts.Logs.Retired.Finish(); errors.Is(err, vfs.ErrBusy) {
-		m.log.Warn("The folder of a deleted partition is renamed later", zap.Error(err))
+		m.log.Warn("Renaming the folder of a deleted partition is postponed", zap.Error(err))
 	} else if err != nil {
 		m.log.Error("Cannot delete the logs of partitions", zap.Error(err))
 	}

@@ -74,7 +74,7 @@ func (m *Manager) maintainLogs() {
 			m.work.checkpoints.Begin(0)
 			err := m.opts.Logs.SaveChangedCheckpoints(m.Committed)
 			if errors.Is(err, vfs.ErrBusy) && !failing {
-				m.log.Warn("The checkpoint files are written later", zap.Error(err))
+				m.log.Warn("Writing the checkpoint files is postponed", zap.Error(err))
 			} else if err != nil && !failing {
 				m.log.Error("Cannot write the checkpoint files", zap.Error(err))
 			}

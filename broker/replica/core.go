@@ -170,9 +170,9 @@ func (r role) checkEpoch(current ids.LeaderEpoch) error {
 	case current == ids.NoEpoch || current == r.epoch:
 		return nil
 	case current < r.epoch:
-		return fmt.Errorf("%w: %d, now %d", ErrFencedEpoch, current, r.epoch)
+		return fmt.Errorf("%w: %d is older than the current epoch %d", ErrFencedEpoch, current, r.epoch)
 	}
-	return fmt.Errorf("%w: %d, here still %d", ErrUnknownEpoch, current, r.epoch)
+	return fmt.Errorf("%w: %d is newer than this broker's epoch %d", ErrUnknownEpoch, current, r.epoch)
 }
 
 // checkLeader returns an error if this broker does not lead the partition, or if the leader epoch in a

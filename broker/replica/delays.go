@@ -185,5 +185,6 @@ func (d *Delays) warn(r *DelayResults, now int64) {
 	for probe, x := range r.Probes {
 		fields = append(fields, zap.Int64(extensions.Probe(probe).String()+"Ms", x.Ms))
 	}
-	d.m.log.Warn("This broker measures a lasting delay; gregor doctor compares it with the other brokers", fields...)
+	d.m.log.Warn("This broker measures persistently high latency; run "+
+		"'gregor doctor' to compare it with the other brokers", fields...)
 }

@@ -14,7 +14,7 @@ import (
 
 // ErrPolicy: cleanup.policy does not contain "delete", so records cannot be deleted by
 // offset.
-var ErrPolicy = errors.New("cleanup.policy does not allow to delete records")
+var ErrPolicy = errors.New("cleanup.policy does not allow deleting records")
 
 // DeleteRecords deletes the records before an offset: it advances the log start offset to this offset.
 // NoOffset stands for the high watermark. DeleteRecords has no effect if the log already starts at the

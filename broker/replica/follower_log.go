@@ -15,9 +15,9 @@ import (
 
 // errNotFollowing: since the fetch request was sent, the replica has become the leader or was removed,
 // or its leader epoch or its fetcher has changed.
-var errNotFollowing = errors.New("the partition no longer follows in this leader epoch")
+var errNotFollowing = errors.New("this broker is no longer a follower in this leader epoch")
 
-var errRefilling = errors.New("the replica first copies the segments that it has lost")
+var errRefilling = errors.New("the replica must copy its missing segments before it fetches again")
 
 // FetchPoint is the position of a follower's next fetch.
 type FetchPoint struct {

@@ -13,7 +13,7 @@ import (
 // Package disks detects a disk that hangs. The functions in this file keep callers that also work for other disks from
 // waiting for a partition on that disk.
 
-var errDiskHangs = fmt.Errorf("%w: its disk does not answer", ErrOffline)
+var errDiskHangs = fmt.Errorf("%w: its disk is not responding", ErrOffline)
 
 // Stalled reports whether a call that needs the partition's log could wait for long. A sync in the background
 // counts only when it has lasted as long as package disks allows.

@@ -41,23 +41,37 @@ var incidentLines = [incidentKinds]struct {
 	level zapcore.Level
 	text  string
 }{
-	committedRemoved:      {zap.ErrorLevel, "Committed records are removed and lost, because the leader does not have them: it was elected uncleanly, or has lost files. They are kept in a stray folder, unless the topic allows unclean elections"},
-	acknowledgedRemoved:   {zap.WarnLevel, "Records are removed, because the leader does not have them; they may have been acknowledged, with acks=1 or before an unclean election"},
-	unacknowledgedRemoved: {zap.InfoLevel, "Records that this broker has not acknowledged are removed, because the leader does not have them"},
-	logRestarted:          {zap.WarnLevel, "All records of a follower are removed, and it restarts at the leader's log start: retention or a deletion has passed it"},
-	logReplaced:           {zap.WarnLevel, "The log directory of a replica no longer exists; the replica begins with an empty log in another directory"},
-	topicIDLost:           {zap.WarnLevel, "The topic id of a log was lost in a crash; the log is kept as a stray, and its records are copied from the leader"},
-	strayLog:              {zap.WarnLevel, "The metadata does not assign a log to this broker, and no other complete copy is known; it is kept as a stray: if its folder stays although the topic lacks no records, delete it"},
-	followerRemoved:       {zap.WarnLevel, "The ISR shrinks, because a follower lags or its disk has failed or is full"},
-	isrShrank:             {zap.InfoLevel, "The ISR shrinks, because the controller has removed a broker that stops or is fenced"},
-	copyFailed:            {zap.WarnLevel, "Cannot copy a partition from its leader; retrying"},
-	segmentsMissing:       {zap.WarnLevel, "Records are missing, because segment files were removed or shortened; they are copied from other replicas if these have them"},
-	folderMissing:         {zap.WarnLevel, "Records are missing, because the folder of a partition was removed; they are copied from the leader if another replica leads"},
-	segmentsRefilled:      {zap.InfoLevel, "Missing records were copied from other replicas"},
+	committedRemoved: {zap.ErrorLevel, "Committed records were truncated and are lost, because the leader does not " +
+		"have them: it was elected uncleanly, or has lost files. A copy is kept in " +
+		"a stray folder, unless the topic allows unclean elections"},
+	acknowledgedRemoved: {zap.WarnLevel, "Truncated records that the leader does not have; they may have been " +
+		"acknowledged, with acks=1 or before an unclean election"},
+	unacknowledgedRemoved: {zap.InfoLevel, "Truncated records that the leader does not have; " +
+		"this broker had not acknowledged them"},
+	logRestarted: {zap.WarnLevel, "A follower's log was fully truncated, and restarts at the leader's " +
+		"log start offset: the leader has already deleted the records that the follower needed next"},
+	logReplaced: {zap.WarnLevel, "The log directory of a replica no longer exists; " +
+		"the replica begins with an empty log in another directory"},
+	topicIDLost: {zap.WarnLevel, "The topic id of a log was lost in a crash; " +
+		"the log is kept as a stray, and its records are copied from the leader"},
+	strayLog: {zap.WarnLevel, "Found a log that is not assigned to this broker, and no other complete copy " +
+		"is known; it is kept as a stray: if the folder is not removed " +
+		"automatically and the topic has all its records, delete it"},
+	followerRemoved: {zap.WarnLevel, "Shrinking the ISR, because a follower is lagging, " +
+		"or its disk has failed or is full"},
+	isrShrank: {zap.InfoLevel, "Shrinking the ISR, because the controller has removed " +
+		"a broker that is shutting down or fenced"},
+	copyFailed: {zap.WarnLevel, "Cannot copy a partition from its leader; retrying"},
+	segmentsMissing: {zap.WarnLevel, "Records are missing, because segment files were removed or " +
+		"shortened; they will be copied from any replica that has them"},
+	folderMissing: {zap.WarnLevel, "Records are missing, because the folder of a partition was " +
+		"removed; they will be copied if another replica is the leader"},
+	segmentsRefilled: {zap.InfoLevel, "Missing records were copied from other replicas"},
 	refillFailed: {zap.ErrorLevel, "Records are missing and cannot be copied, so readers stop before them: stop the broker, and put the files back or delete " +
-		partlog.SegmentListFile + " in the partition's folder to go on without them"},
-	recordsLost: {zap.ErrorLevel, "Records are lost, because their files were removed or replaced; the partition goes on without them: " +
-		"write them again from their source, and delete " + logdir.LossFile + " in the log directory"},
+		partlog.SegmentListFile + " in the partition's folder to continue without them"},
+	recordsLost: {zap.ErrorLevel, "Records are lost, because their files were removed or replaced; the partition " +
+		"continues without them: produce them again from their source, and delete " +
+		logdir.LossFile + " in the log directory"},
 }
 
 const (

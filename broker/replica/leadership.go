@@ -12,8 +12,9 @@ import (
 
 // These errors mean that this broker leads the partition according to its metadata, but may have a successor.
 var (
-	errCutOff       = fmt.Errorf("%w: it hears neither the controller nor the other replicas", ErrNotLeader)
-	errSteppingDown = fmt.Errorf("%w: this broker is impaired, and may have a successor", ErrNotLeader)
+	errCutOff = fmt.Errorf("%w: this broker has lost contact with the controller and with the other replicas",
+		ErrNotLeader)
+	errSteppingDown = fmt.Errorf("%w: this broker is impaired, and another leader may have been elected", ErrNotLeader)
 )
 
 // May returns an error unless this broker may do an operation as the leader of the given epoch. With NoEpoch, the epochs
@@ -53,7 +54,8 @@ func (p *Partition) checkState(state authority.State, op authority.Operation) er
 	}
 	if m := p.m; !m.heartbeats.warned.Swap(true) {
 		contact := m.Contact().State
-		m.log.Warn("This broker hears neither the controller nor enough followers, so it refuses clients where another leader may have been elected",
+		m.log.Warn("This broker has lost contact with the controller and with too many followers, "+
+			"so it rejects requests for partitions that may have a new leader",
 			zap.Stringer("first partition", p.TP()), zap.Bool("metadata stands still", contact == authority.Behind || contact == authority.Stuck))
 	}
 	return errCutOff

@@ -289,7 +289,8 @@ func (m *Manager) openLog(p *Partition) (*partlog.Log, ids.DirectoryID, error) {
 	default:
 		d, ok := m.opts.Logs.DirByID(id)
 		if off := m.opts.Logs.OfflineDirs(); !ok && len(off) > 0 {
-			return nil, id, fmt.Errorf("%w: directory %v of %v may be one of %v", ErrOffline, id, p.TP(), off)
+			return nil, id, fmt.Errorf("%w: directory %v of %v may be one of the offline directories %v",
+				ErrOffline, id, p.TP(), off)
 		}
 		if !ok && id != ids.FullDir && m.opts.Logs.FoundDir(p.TP()) == nil {
 			m.incidents.add(logReplaced, p.TP(), 0)

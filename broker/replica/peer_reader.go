@@ -28,8 +28,8 @@ const (
 )
 
 var (
-	errNoCopy    = errors.New("no other replica returns the records")
-	errNoRecords = errors.New("it returns no records")
+	errNoCopy    = errors.New("no other replica returned the records")
+	errNoRecords = errors.New("the response contains no records")
 	errDiverged  = errors.New("another replica has these offsets from another leader epoch")
 )
 

@@ -137,7 +137,7 @@ func (r *ReadResult) release() {
 }
 
 // errUnverifiedStart means that a follower must continue at this log's start, which is before its own.
-var errUnverifiedStart = errors.New("the follower's log start may belong to another history")
+var errUnverifiedStart = errors.New("the follower's log may diverge from the leader's at its start offset")
 
 // cannotVerifyStart reports whether a follower's log is empty, and has no leader epoch to compare. Its start may be from
 // a history that an unclean election has dropped. As the leader, it would then delete the records that have the earlier

@@ -36,7 +36,7 @@ var (
 	// ErrRemoteFailed: the store does not answer, or answers with an error.
 	ErrRemoteFailed = errors.New("remote storage has failed")
 	// ErrRemoteTimeout: a search by time has not ended in time.
-	ErrRemoteTimeout = errors.New("remote storage has not answered in time")
+	ErrRemoteTimeout = errors.New("the request to remote storage timed out")
 	// ErrMovedToRemote: a follower has asked for records that the leader has only in remote storage.
 	ErrMovedToRemote = errors.New("the offset has moved to remote storage")
 )

@@ -95,7 +95,8 @@ func (p *Partition) abortOpenLocked(log *partlog.Log, from, before ids.Offset) (
 			break
 		}
 		bytes += n
-		p.m.log.Warn("A transaction was aborted, because neither remote storage nor the leader's disk has its end", zap.Stringer("partition", p.TP()),
+		p.m.log.Warn("A transaction was aborted, because its commit or abort marker "+
+			"is neither in remote storage nor on the leader's disk", zap.Stringer("partition", p.TP()),
 			zap.Int64("producer", s.ProducerID), zap.Int64("first offset", int64(s.CurrentTxnStartOffset)))
 	}
 	if bytes > 0 {

@@ -127,8 +127,9 @@ func (x *removedReplicas) logRemovals(list []logdir.Removed) {
 		partitions = append(partitions, r.Partition.Partition)
 		endsGroup := i+1 == len(list) || list[i+1].Partition.Topic != r.Partition.Topic || list[i+1].Why != r.Why
 		if endsGroup {
-			x.m.log.Info("Replicas are deleted", zap.String("topic", r.Partition.Topic), zap.Int32s("partitions", partitions),
-				zap.Stringer("reason", r.Why), zap.Bool("keptForUndelete", r.Fate == retired.Wait))
+			x.m.log.Info("Deleting replicas", zap.String("topic", r.Partition.Topic),
+				zap.Int32s("partitions", partitions), zap.Stringer("reason", r.Why),
+				zap.Bool("keptForUndelete", r.Fate == retired.Wait))
 			partitions = nil
 		}
 	}

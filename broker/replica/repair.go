@@ -21,8 +21,8 @@ const repairsPerRound = 256
 
 var (
 	errNotCommitted = errors.New("the missing records are not known to be committed yet")
-	errDamagedAgain = errors.New("it fails its verification again after each repair: if another replica is whole and in sync, " +
-		"stop this broker and move the partition's folder away")
+	errDamagedAgain = errors.New("the batch fails verification again after each repair: if another replica is " +
+		"intact and in sync, stop this broker and move the partition's folder away")
 )
 
 // repair is one attempt to patch the defects of a log. It carries out what package integrity decides, and holds no lock
@@ -237,7 +237,8 @@ func (r *repair) recordLoss(lost defects.Defect) {
 	m.incidents.add(recordsLost, tp, int64(lost.To-lost.From), zap.Int64("from", int64(lost.From)), zap.Int64("to", int64(lost.To)))
 	if d := r.p.disk(); d != nil {
 		if err := d.RecordLoss(tp, lost.From, lost.To); err != nil {
-			m.log.Error("Cannot note lost records for gregor doctor", zap.Stringer("partition", tp), zap.Error(err))
+			m.log.Error("Cannot save the list of lost records for 'gregor doctor'",
+				zap.Stringer("partition", tp), zap.Error(err))
 		}
 	}
 }

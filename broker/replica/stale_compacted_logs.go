@@ -31,7 +31,8 @@ func (x *removedReplicas) deleteStaleCompactedLogs(img *image.Image) {
 		}
 	}
 	if deleted > 0 {
-		m.log.Info("Compacted partitions that are being moved to this broker are copied from their beginning", zap.Int("count", deleted))
+		m.log.Info("Deleting stale logs of compacted partitions that are being "+
+			"reassigned to this broker; they will be replicated from the start", zap.Int("count", deleted))
 		m.finishRemovals()
 	}
 }

@@ -118,19 +118,20 @@ func (r strayRemover) settle(s *strayCandidate) bool {
 	}
 	switch folder := zap.String("folder", s.Path); {
 	case err == nil && kept != "":
-		r.m.log.Warn("A stray replica is deleted, except for its last batches, which the leader lacks: "+
-			"unless the metadata went back, they were never committed or are compacted, and you may delete them",
+		r.m.log.Warn("Deleted a stray replica, but kept its last batches, which the leader "+
+			"lacks: unless the metadata was rolled back, they were never "+
+			"committed or were compacted away, and you may delete them",
 			folder, zap.String("kept", kept))
 	case err == nil:
-		r.m.log.Info("A stray replica is deleted, because the replicas in sync have all its records", folder)
+		r.m.log.Info("Deleted a stray replica, because the in-sync replicas have all its records", folder)
 	case errors.Is(err, fs.ErrNotExist): // the operator has deleted it
 	case errors.Is(err, errLeaderLacks), errors.Is(err, segment.ErrCorrupt), errors.Is(err, logdir.ErrLongTails):
-		r.m.log.Warn("A stray replica stays, because it may have the last copy of records: "+
-			"'gregor dump FOLDER --records' prints them", folder, zap.Error(err))
+		r.m.log.Warn("Keeping a stray replica, because it may contain the only copy of "+
+			"some records: 'gregor dump FOLDER --records' prints them", folder, zap.Error(err))
 	default:
 		s.failures++
 		s.due = r.m.opts.Monotonic() + backoff.Delay(strayInterval, strayRetry, s.failures).Milliseconds()
-		r.m.log.Info("A stray replica stays until it can be compared with the leader", folder, zap.Error(err))
+		r.m.log.Info("Keeping a stray replica until it can be compared with the leader", folder, zap.Error(err))
 		return false
 	}
 	return true

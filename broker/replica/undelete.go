@@ -139,7 +139,7 @@ func reportOf(t *image.DeletedTopic, returnedAs string) extensions.DeletedTopic 
 func (x DeletedTopics) WriteMarker(m extensions.DeletedMarker) error {
 	t := x.m.Image().Deleted(m.ID)
 	if t == nil || t.LeaderEpoch != m.LeaderEpoch {
-		return errors.New("the topic no longer waits")
+		return errors.New("the deleted topic was purged or restored in the meantime")
 	}
 	rank := slices.Index(t.Partition(int(m.Partition)).Replicas, x.m.opts.Node)
 	if rank < 0 {

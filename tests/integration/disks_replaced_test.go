@@ -54,7 +54,7 @@ func replaceAbsentBroker(t *testing.T, lose func(*lostQuorum)) {
 	}
 	c.Restart(3, 1)
 	c.Until("all are compared", func() bool {
-		return c.Logged("A stray replica stays") >= 2 && c.Logged("A stray replica is deleted") >= 2
+		return c.Logged("Keeping a stray replica") >= 2 && c.Logged("Deleted a stray replica") >= 2
 	})
 	if got := c.foldersOf(1); len(got) != 2 || got["shorter"] != "-stray" || got["other"] != "-stray" {
 		t.Fatalf("broker 1 keeps %v", got)
@@ -81,7 +81,7 @@ func TestReplacedReplicasAreComparedAfterARecovery(t *testing.T) {
 
 // The broker finds the move either in the metadata log, or only in a snapshot.
 func TestReplacedReplicasAreRemoved(t *testing.T) {
-	const line = "A stray replica is deleted"
+	const line = "Deleted a stray replica"
 	for _, keptBytes := range []string{"100000000", "0"} {
 		t.Run(keptBytes, func(t *testing.T) {
 			rig.Run(t, func(t *testing.T) {
@@ -167,7 +167,7 @@ func TestReplacedReplicaKeepsWhatOldMetadataHides(t *testing.T) {
 				}
 				expectOutput(c.Rig, 2, "drain 1 --execute", "Broker 1 is empty")
 				c.Restart(1)
-				c.Until("it is compared", func() bool { return c.Logged("A stray replica is deleted") > 0 })
+				c.Until("it is compared", func() bool { return c.Logged("Deleted a stray replica") > 0 })
 				if last, copied := c.keepsInStray("last copy"), c.keepsInStray("on both"); !last || copied {
 					t.Errorf("the last copy is kept: %v; the record that the leader has is kept: %v", last, copied)
 				}
@@ -193,7 +193,7 @@ func TestReplacedReplicasAreComparedAfterTheMetadataWentBack(t *testing.T) {
 		c.write("t")
 		expectOutput(c.Rig, 2, "drain 1 --execute", "Broker 1 is empty")
 		c.Restart(1)
-		c.Until("it stays", func() bool { return c.Logged("may have the last copy") > 0 && c.foldersOf(1)["t"] == "-stray" })
+		c.Until("it stays", func() bool { return c.Logged("may contain the only copy") > 0 && c.foldersOf(1)["t"] == "-stray" })
 	})
 }
 
@@ -220,7 +220,7 @@ func TestReplacedLeaderKeepsOnlyItsTailDespiteCompaction(t *testing.T) {
 		expectOutput(c.Rig, 2, "drain 1 --execute", "Broker 1 is empty")
 		c.Restart(1)
 		c.Until("it is deleted", func() bool {
-			return c.Logged("A stray replica is deleted") > 0 && !c.keepsInStray("compacted") && !c.keepsInStray("on both") && c.keepsInStray("the tail")
+			return c.Logged("Deleted a stray replica") > 0 && !c.keepsInStray("compacted") && !c.keepsInStray("on both") && c.keepsInStray("the tail")
 		})
 	})
 }

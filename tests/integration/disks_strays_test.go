@@ -85,7 +85,7 @@ func TestStrayWithoutATopicIDKeepsTheLastCopy(t *testing.T) {
 				c := afterPowerCut(t, func(b []byte, n int) savedDisk {
 					return savedDisk{oldStray + "/00000000000000000000.from-byte-0.cut": contents(b, unique(t), n)}
 				})
-				c.Until("the comparison", func() bool { return c.Logged("A stray replica") > 0 })
+				c.Until("the comparison", func() bool { return c.Logged(" a stray replica") > 0 })
 				if !c.keepsInStray("last copy") {
 					t.Error("the stray is gone, and want it kept")
 				}

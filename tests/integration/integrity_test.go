@@ -353,7 +353,7 @@ var decisionLines = [][2]string{
 	{"Missing records were copied", "filled a hole"},
 	{"Records are missing and cannot be copied", "no copy for a hole"},
 	{"Records are lost", "accepted the loss"},
-	{"Committed records are removed", "truncated"},
+	{"Committed records were truncated", "truncated"},
 	{"continues after its segments in remote storage", "continued after the store"},
 }
 
@@ -500,7 +500,7 @@ func loseTheStartOfAnEpoch(t *testing.T, elected int, isolated bool) {
 		if c.Logged(holeFilled) > 0 {
 			t.Fatal("the leader has copied the dropped records")
 		}
-		return unless(c.Logged("Committed records are removed") > 0, "broker 2 has not truncated its log")
+		return unless(c.Logged("Committed records were truncated") > 0, "broker 2 has not truncated its log")
 	})
 	time.Sleep(time.Minute) // longer than the pause between two attempts
 	if c.Logged(holeFilled) > 0 {

@@ -29,7 +29,7 @@ func TestTruncationOfARemovedSegmentIsNoLoss(t *testing.T) {
 		c.moveTo("t", 2, 1)
 		c.expectRecords("t", 0)
 		c.Stop(2)
-		if n := c.Logged("ecords are removed"); n > 0 {
+		if n := c.Logged("Committed records were truncated") + c.Logged("they may have been acknowledged"); n > 0 {
 			t.Errorf("%d lines report removed records", n)
 		}
 	})

@@ -100,7 +100,7 @@ func TestFollowerDoesNotFillItsDiskWhenTheEpochsOfItsLeaderGoBack(t *testing.T) 
 		}
 		moveTopicT(c, 1, 2)
 		c.Until("the follower reports the cause", func() bool {
-			return strings.Contains(c.LogText(), "epochs in its log go back") || c.Logged("was set aside") > 1
+			return strings.Contains(c.LogText(), "epochs in its log decrease") || c.Logged("was set aside") > 1
 		})
 		if n := c.Logged("was set aside"); n > 1 {
 			t.Errorf("the same records were set aside %d times", n)

@@ -375,7 +375,7 @@ func cannotCompact(b *broker) error {
 	if _, err := b.overwrite(); err != nil { // begins a new segment, because the old one is a minute old
 		return err
 	}
-	b.AwaitLine("The log cannot be compacted .* key map is too small for a batch")
+	b.AwaitLine("Compaction of this log has failed.* key map is too small for a batch")
 	if out, _ := rig.Command(b.T, cli.DoctorCommand(), b.Address); !strings.Contains(out, "stopped compacting 1 of its logs") {
 		return fmt.Errorf("want that doctor names the log, got:\n%s", out)
 	}

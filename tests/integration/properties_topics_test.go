@@ -120,7 +120,7 @@ func TestCleanerKeysHaveAnEffect(t *testing.T) {
 		if _, err := b.overwrite(); err != nil { // begins a new segment, because the cleaner ignores the last one
 			t.Fatal(err)
 		}
-		b.AwaitLine("The log cannot be compacted")
+		b.AwaitLine("Compaction of this log has failed")
 	})
 }
 

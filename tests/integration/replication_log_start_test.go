@@ -109,7 +109,7 @@ func TestLogStartOfALostHistoryDeletesNothing(t *testing.T) {
 				if got := c.content("t"); got != "1 "+rest && got != "0 0:a "+rest { // only "a" was deleted
 					t.Errorf("t has %q", got)
 				}
-				if tc.before == 4 && c.Logged("Committed records are removed") > 0 {
+				if tc.before == 4 && c.Logged("Committed records were truncated") > 0 {
 					t.Error("an empty log has reported a loss")
 				}
 			})

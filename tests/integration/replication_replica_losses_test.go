@@ -24,7 +24,7 @@ func TestLostRecordsAreLogged(t *testing.T) {
 		}
 		each(func(i int32) { w.Put(1, "t", i, 10) })
 		rig.Stop(w.T, w.Brokers[2])
-		rig.AwaitLine(t, w.Brokers[1], `INFO.*The ISR shrinks.*"t-0"`)
+		rig.AwaitLine(t, w.Brokers[1], `INFO.*Shrinking the ISR.*"t-0"`)
 		if found := regexp.MustCompile(`(WARN|ERROR).*(ISR|ecords|fetch|copy).*`).FindString(w.Brokers[1].Output() + w.Brokers[2].Output()); found != "" {
 			t.Errorf("after an orderly stop: %s", found)
 		}
@@ -35,7 +35,7 @@ func TestLostRecordsAreLogged(t *testing.T) {
 		each(func(i int32) { w.Put(2, "t", i, 20) })
 		rig.Must(w.T, w.Brokers[1].Start())
 		each(func(i int32) { w.AwaitISR(2, "t", i, 1, 2) })
-		if lines := rig.AwaitLine(t, w.Brokers[1], `ERROR.*Committed records are removed.*"t-\d+"`); len(lines) >= partitions { // a slow machine combines fewer partitions in a line
+		if lines := rig.AwaitLine(t, w.Brokers[1], `ERROR.*Committed records were truncated.*"t-\d+"`); len(lines) >= partitions { // a slow machine combines fewer partitions in a line
 			t.Errorf("%d lines", len(lines))
 		}
 		w.WantMetric(1, `gregor_replica_truncated_records_total{state="committed"}`, fmt.Sprint(partitions))
@@ -46,7 +46,7 @@ func TestLostRecordsAreLogged(t *testing.T) {
 		req.TimeoutMillis, req.Topics = 30_000, []kmsg.DeleteRecordsRequestTopic{{Topic: "t", Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: -1}}}}
 		w.Ask(2, req)
 		rig.Must(w.T, w.Brokers[1].Start())
-		rig.AwaitLine(t, w.Brokers[1], `WARN.*All records of a follower are removed.*"t-0"`)
+		rig.AwaitLine(t, w.Brokers[1], `WARN.*A follower's log was fully truncated.*"t-0"`)
 		w.WantMetric(1, "gregor_replica_dropped_logs_total", "1")
 	})
 }

@@ -276,7 +276,7 @@ func TestSilentSecondCausesNoElection(t *testing.T) {
 				c.stall(node, time.Second, time.Duration(500+70*i)*time.Millisecond)
 			}
 		}
-		if c.elections() > 0 || c.Logged("is the active controller") > controllers || c.Logged("The ISR shrinks") > 0 {
+		if c.elections() > 0 || c.Logged("is the active controller") > controllers || c.Logged("Shrinking the ISR") > 0 {
 			c.T.Error("a leader or an ISR has changed")
 		}
 	})

@@ -126,7 +126,7 @@ func (c *slowCluster) isr(topic string) []int32 {
 
 func (c *slowCluster) expectNoChange() {
 	c.T.Helper()
-	if n, m := c.elections(), c.Logged("The ISR shrinks"); n+int32(m) > 0 {
+	if n, m := c.elections(), c.Logged("Shrinking the ISR"); n+int32(m) > 0 {
 		c.T.Fatalf("%d elections and %d changes of ISRs", n, m)
 	}
 }
@@ -671,7 +671,7 @@ func TestSlowMajorityIsOnlyANote(t *testing.T) {
 		if notes := fmt.Sprint(r.Notes); len(r.Findings) > 0 || !strings.Contains(notes, "3: the append probe shows a lasting delay of up to 60 ms") {
 			t.Errorf("doctor finds %v, and notes %s", r.Findings, notes)
 		}
-		if n := c.Logged("measures a lasting delay"); n != 2 {
+		if n := c.Logged("measures persistently high latency"); n != 2 {
 			t.Errorf("%d brokers have logged a delay, want 2", n)
 		}
 	})
@@ -697,7 +697,7 @@ func TestSlowCatchUpChangesNothing(t *testing.T) {
 			t.Errorf("writes have waited only %v", d)
 		}
 		time.Sleep(50 * time.Second)
-		if n, m := c.elections(), c.Logged("because a follower lags"); n != 2 || m > 0 {
+		if n, m := c.elections(), c.Logged("because a follower is lagging"); n != 2 || m > 0 {
 			t.Errorf("%d elections and %d changes of ISRs, want only those of the restart", n, m)
 		}
 	})

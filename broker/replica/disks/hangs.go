@@ -133,7 +133,7 @@ func (ds *Set) giveUpAtStop(disks []*Disk) (hangs bool) {
 	ds.checkDisks()
 	for _, d := range disks {
 		if d.hangs.Load() {
-			ds.opts.Logs.FailDir(d.Dir, errors.New("the disk does not answer during the shutdown"))
+			ds.opts.Logs.FailDir(d.Dir, errors.New("the disk stopped responding during shutdown"))
 			hangs = true
 		}
 	}

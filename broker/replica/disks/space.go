@@ -67,10 +67,10 @@ func (d *Disk) hasRoom() bool {
 // spaceChanged publishes the new level of a disk.
 func (ds *Set) spaceChanged(d *Disk, level partlog.SpaceLevel) {
 	if was := partlog.SpaceLevel(d.level.Swap(int32(level))); was == partlog.SpaceForAll {
-		ds.opts.Log.Warn("A log directory has no space for records; other replicas lead its partitions where enough of them are in sync: "+
-			"delete topics or records, lower retention, or add space", zap.String("dir", d.Path))
+		ds.opts.Log.Warn("A log directory is full; leadership moves to other replicas where enough are "+
+			"in sync: delete topics or records, lower retention, or add space", zap.String("dir", d.Path))
 	} else if level == partlog.SpaceForAll {
-		ds.opts.Log.Info("A log directory has space again; its replicas catch up", zap.String("dir", d.Path))
+		ds.opts.Log.Info("A log directory has space again; its replicas are catching up", zap.String("dir", d.Path))
 	}
 	ds.opts.OnSpaceChange(d, level)
 }

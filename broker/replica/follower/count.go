@@ -27,7 +27,7 @@ func fetchersPerLeader(v *configs.Values, ofMachine, brokers, disks int) uint32 
 func (m *Manager) Resize() {
 	n := fetchersPerLeader(m.Config(), m.ofMachine, m.Image().Cluster.Brokers(), m.Disks)
 	if m.perLeader.Swap(n) != n {
-		m.Log.Info("The number of fetchers for each leader has changed", zap.Uint32("fetchers", n))
+		m.Log.Info("The number of fetchers per leader has changed", zap.Uint32("fetchers", n))
 		m.EachPartition(m.Assigned)
 	}
 }

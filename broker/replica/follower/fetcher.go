@@ -387,8 +387,9 @@ func (f *fetcher) handlePartition(fp *fetchedPartition, r *kmsg.FetchResponseTop
 	return quotaDelay
 }
 
-var errEpochsGoBack = errors.New("the leader denies records that it has sent, because the epochs in its log go back: " +
-	"delete the records up to the end of its highest epoch, or copy them to a new topic")
+var errEpochsGoBack = errors.New("the leader reports its own records as diverging, because the " +
+	"leader epochs in its log decrease: delete the records up to the " +
+	"end of its highest epoch, or copy them to a new topic")
 
 var errStillDiverges = errors.New("the log still diverges from the leader's after a truncation: run 'gregor check' on both")
 

@@ -238,8 +238,10 @@ func (l *fetchLoop) resolveOutOfRange(ctx context.Context, peer replica.Peer) er
 		case start.offset > fp.at.Offset, start.offset == fp.at.Offset && fp.at.LastEpoch > fp.Epoch:
 			at, err = fp.RestartAt(start.offset)
 		case fp.at.LastEpoch > fp.Epoch:
-			err = cmp.Or(fp.DropImpossibleBatch(), fmt.Errorf("the log ends with the leader epoch %d, but the leader has only reached %d: "+
-				"if it has all records, stop this broker and remove the partition's folder", fp.at.LastEpoch, fp.Epoch))
+			err = cmp.Or(fp.DropImpossibleBatch(), fmt.Errorf("the local log ends in leader epoch %d, "+
+				"but the leader is only at epoch %d: "+
+				"if the leader has all records, stop this broker and remove the partition's folder",
+				fp.at.LastEpoch, fp.Epoch))
 		}
 		if err != nil {
 			l.retryLater(fp, err)

@@ -24,7 +24,8 @@ const (
 	maxSkips = 16
 )
 
-var errSkipping = errors.New("the follower waits for remote storage, to continue after the records that its leader no longer has")
+var errSkipping = errors.New("the follower is waiting for remote storage, so that it can skip " +
+	"the records that the leader no longer stores locally")
 
 // movedToRemote handles the answer OFFSET_MOVED_TO_TIERED_STORAGE.
 func (f *fetcher) movedToRemote(fp *fetchedPartition, leaderStart ids.Offset) {

@@ -152,9 +152,11 @@ func cleanerLimits(v *configs.Values) compact.Limits {
 // logFailure logs that a log can no longer be compacted.
 func (c *Cleaner) logFailure(tp ids.TopicPartition, err error) {
 	if errors.Is(err, partlog.ErrCorrupt) {
-		c.opts.Log.Error("The log is not compacted until its damaged batch is repaired", zap.Stringer("partition", tp), zap.Error(err))
+		c.opts.Log.Error("Compaction of this log is suspended until its damaged batch is repaired",
+			zap.Stringer("partition", tp), zap.Error(err))
 		return
 	}
-	c.opts.Log.Error("The log cannot be compacted and grows until the broker is restarted; all other logs are compacted as before",
+	c.opts.Log.Error("Compaction of this log has failed, so the log will grow until "+
+		"the broker is restarted; other logs are not affected",
 		zap.Stringer("partition", tp), zap.Error(err))
 }

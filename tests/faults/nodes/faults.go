@@ -23,7 +23,7 @@ const (
 	lostProbes   = `Records are lost.* (partition=probes-|partitions="?\[(probes-\d+ ?)+\])` // they have one replica
 	missingFiles = `missing|` + lostProbes
 	otherHistory = `another history of the metadata`
-	lostTail     = noLeader + `|Committed records are removed`
+	lostTail     = noLeader + `|Committed records were truncated`
 )
 
 var faults = []fault{

@@ -30,7 +30,7 @@ func TestCommandsWithoutQuorum(t *testing.T) {
 	t.Parallel()
 	c := startThreeCombined(t)
 	c.Kill(2, 3)
-	c.Until("the end of the lease", func() bool { return c.Logged("refuses clients where another leader may have been elected") > 0 })
+	c.Until("the end of the lease", func() bool { return c.Logged("partitions that may have a new leader") > 0 })
 	cases := []struct {
 		line string
 		code int
@@ -76,7 +76,7 @@ func TestConsumeWithoutQuorumReadsALongPartition(t *testing.T) {
 		c.Must(writer.ProduceSync(c.Ctx, &kgo.Record{Topic: "t", Value: bytes.Repeat([]byte("x"), 600_000)}).FirstErr())
 	}
 	c.Kill(2, 3)
-	c.Until("the end of the lease", func() bool { return c.Logged("refuses clients where another leader may have been elected") > 0 })
+	c.Until("the end of the lease", func() bool { return c.Logged("partitions that may have a new leader") > 0 })
 	consume := exec.CommandContext(c.Ctx, rig.Gregor(t).Server("").Path, "consume", "t", "-b", c.Addr(1))
 	out, err := consume.StdoutPipe()
 	c.Must(err)

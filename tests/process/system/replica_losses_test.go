@@ -21,7 +21,7 @@ func TestLostRedundancyIsLogged(t *testing.T) {
 	pause(t, w.Brokers[2])
 	end, _ := w.Latest(1, "t", 0)
 	rig.Must(t, kerr.ErrorForCode(w.Ask(1, w.ProduceRequest("t", 0, 1, 10)).(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode))
-	rig.AwaitLine(t, w.Brokers[1], `WARN.*The ISR shrinks.*"t-0"`)
+	rig.AwaitLine(t, w.Brokers[1], `WARN.*Shrinking the ISR.*"t-0"`)
 	w.Configure(1, "t", "min.insync.replicas", "1")
 	rig.Until(t, "the waiting record", func() bool {
 		now, _ := w.Latest(1, "t", 0)
