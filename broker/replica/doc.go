@@ -1,47 +1,77 @@
 // Package replica stores and replicates the partitions of this broker. It opens their
 // logs, appends and reads as leader, and stores what package follower copies.
 //
-//	core.go, isr.go    pure decisions: role, ISR
-//	high_watermark.go  pure decision: how far the high watermark advances
-//	partition.go       applies the decisions of core to a log and wakes the waiting requests
-//	gate.go            whether a partition may serve an append or a read, and what a client learns of a log's error
-//	append.go, read.go Produce and Fetch on a leader
-//	cold_read.go       connects package oldrecords to a partition; disk_queue.go has the queue of its loads
-//	batch_order.go     keeps the batches of a producer from overtaking one that has failed
-//	transaction_guards.go, marker_fence.go
-//	                   refuse late batches and markers of transactions
-//	flush.go           the flushes that flush.messages asks for, on leaders and followers
-//	fetchers.go, follower_state.go
-//	                   what package follower, which sends the fetches, uses of this one
-//	follower_log.go    appends to, truncates and restarts the log of a follower
-//	remote.go, remote_read.go, remote_resume.go
-//	                   tiered topics: what remote storage needs, and reads from it
-//	controller_reports.go, alter_partition.go
-//	                   ask the controller to change the ISR and report log directories
-//	log_end_reports.go tells the controller where the logs end, for an unclean recovery
-//	apply_metadata.go  applies the metadata image to the partitions
-//	leadership.go      Partition.May: what a leader may do while it may have a successor; package authority decides
-//	heartbeats.go, fetch_times.go
-//	                   give package authority its events
-//	impaired.go        ends the waits for impaired followers, and at a leader without a lease
-//	delays.go, follower_waits.go
-//	                   sample the probes of this broker, and measure the waits for its followers
-//	dropped_followers.go
-//	                   when an impaired follower leaves the ISR, and how far it may lag
-//	departures.go, outdated_logs.go
-//	                   find the replicas that leave this broker; package retired decides the fate of their folders
-//	stray_remover.go   deletes a stray replica when the leader is known to have its records
-//	deleted_logs.go    the logs of deleted topics that can return
-//	incidents.go       logs and counts the loss of records and of redundancy
-//	cleaner.go, scrubber.go, log_dir_mover.go
-//	                   background work, each with its own type: compact, verify and move logs
-//	disks.go           Disks, the health of the log directories
-//	hung_disk.go, steps.go
-//	                   keep a disk that does not answer from stopping the rest
-//	full_disk.go       takes the replicas on a full disk out of leadership and ISR
-//	peer_reader.go     reads from other replicas, for repairs and for the comparison of strays
-//	integrity_state.go gives package integrity the events of a partition; that package decides about defects
-//	repair.go          one attempt to patch the defects of a log; repairer.go has the queue
+// The manager and its partitions:
+//
+//	manager.go, api.go                         Manager; the errors, options and results of its methods
+//	partition.go                               Partition applies the decisions of its core to a log
+//	core.go, isr.go, high_watermark.go         pure decisions: role, ISR, high watermark
+//	apply_metadata.go                          applies the metadata image to the partitions
+//	config.go, default_retention.go            the configuration of topics
+//	stats.go, throughput.go, incidents.go      metrics; log lines about lost records and redundancy
+//
+// Requests:
+//
+//	gate.go                                    all reasons for which a partition rejects an append or a read
+//	append.go, read.go, cold_read.go           Produce and Fetch; package oldrecords loads uncached records
+//	list_offsets.go, delete_records.go         ListOffsets and DeleteRecords
+//	batch_order.go, reused_sequences.go        keep a producer's batches in order after a failed one
+//	transaction_guards.go, marker_fence.go     reject late batches and markers of transactions
+//	closed_topics.go, schema_rules.go          topics that are closed to producers, or validate schemas
+//	flush.go, flush_transactions.go            flush.messages, also for the coordinators' topics
+//
+// Leadership, about which package authority decides:
+//
+//	leadership.go, await_leadership.go         what a leader may do; requests that arrive before the metadata
+//	heartbeats.go, fetch_times.go              the events for package authority
+//	controller_reports.go, alter_partition.go  report ISR changes and log directories to the controller
+//	log_end_reports.go                         reports log ends for an unclean recovery
+//
+// Slow brokers, which package delay measures:
+//
+//	delays.go, follower_waits.go               sample this broker's probes, and the waits for its followers
+//	impaired.go, dropped_followers.go          stop waiting for impaired brokers, and drop them from the ISR
+//	unsafe_writes.go                           topics with acks=0 or acks=1, which a slow leader keeps
+//
+// Replication, for which package follower sends the fetches:
+//
+//	fetchers.go, follower_state.go, peer.go    what package follower uses of this package
+//	follower_log.go                            appends to, truncates and restarts a follower's log
+//	replication_quota.go                       throttled replicas
+//
+// Tiered storage:
+//
+//	remote.go, remote_read.go                  what remote storage needs from a partition; reads from it
+//	remote_resume.go                           continues a leader's log after its remote segments
+//	tiered_topics.go                           tiered topics on a broker without remote storage
+//
+// Repair of damaged logs, about which package integrity decides:
+//
+//	integrity_state.go                         the events for package integrity
+//	repair.go, repairer.go, peer_reader.go     one repair; the queue of repairs; reads from other replicas
+//
+// Removal of replicas, about whose folders package retired decides:
+//
+//	removed_replicas.go                        finds the replicas that the metadata removes, and why
+//	stray_replicas.go                          finds unassigned logs, and deletes those that the leader has
+//	stale_compacted_logs.go                    deletes a returning compacted log that may lack tombstones
+//	undelete.go                                the logs of deleted topics that can be restored
+//	recreated_partitions.go                    keeps a new partition from opening the log of a deleted one
+//	folder_name_conflicts.go                   folder names that differ only in case, or are reserved
+//
+// Log directories, whose health package disks watches:
+//
+//	partition_disk.go                          finds the disk of a partition
+//	hung_disk.go, full_disk.go                 how a partition reacts to a disk that hangs or is full
+//	log_dir_failure.go                         takes the partitions of a failed directory offline
+//	alter_log_dirs.go, log_dir_mover.go        move a partition to another directory
+//	describe_log_dirs.go                       DescribeLogDirs
+//
+// Background work:
+//
+//	background.go                              starts and stops all goroutines (package workers); periodic work
+//	maintenance.go                             what the cleaner and the scrubber of package maintenance use
+//	unopened_logs.go                           opens unused logs when retention or compaction has work in them
 //
 // The path of a record:
 //
