@@ -139,7 +139,8 @@ func (m *Manager) assignPartition(p *Partition, reg *image.Partition, served boo
 	m.notifyLeadership(p, t)
 	p.tierChanged()
 	removed := m.resolveDirectory(p, reg)
-	needsDisk := m.disks.Separated() && reg.HasLeader() && reg.Leader != m.opts.Node && !p.offline.Load() && p.disk() == nil
+	follows := reg.HasLeader() && reg.Leader != m.opts.Node
+	needsDisk := m.disks.Separated() && follows && !p.offline.Load() && p.disk() == nil
 	if removed || needsDisk {
 		withoutLog.add(p)
 	}

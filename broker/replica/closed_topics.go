@@ -182,7 +182,8 @@ func (s skippedMarker) answer(r AppendResult) {
 func (s skippedMarker) awaitMetadata() error {
 	m := s.p.m
 	for !m.heartbeats.view.Load().HasMetadataAfter(s.arrivedMs) {
-		if m.opts.Monotonic()-s.arrivedMs > m.heartbeats.view.Load().Lease || !sleep.For(m.workers.Context(), confirmationPoll) {
+		expired := m.opts.Monotonic()-s.arrivedMs > m.heartbeats.view.Load().Lease
+		if expired || !sleep.For(m.workers.Context(), confirmationPoll) {
 			return errCutOff
 		}
 	}

@@ -62,7 +62,8 @@ func (m *Manager) newFetchers() Fetchers {
 	return o.NewFetchers(Host{
 		Node: o.Node, Monotonic: o.Monotonic, BrokerEpoch: o.BrokerEpoch, DialBroker: o.DialBroker, Tasks: o.Tasks,
 		Log: m.log, Config: m.broker.Load, Image: m.Image, Disks: len(m.disks.All()), Context: m.workers.Context(),
-		CaughtUp: m.caughtUp, Failing: &m.counts.FailingFetchers, Go: m.workers.Schedule, SaveLogStarts: m.SaveLogStarts,
+		CaughtUp: m.caughtUp, Failing: &m.counts.FailingFetchers, Go: m.workers.Schedule,
+		SaveLogStarts: m.SaveLogStarts,
 		EachPartition: func(f func(*Partition)) { m.eachStep(nil, f) },
 		SilenceMs:     func() int64 { return m.heartbeats.view.Load().Silence },
 	})

@@ -84,7 +84,8 @@ func (m *Manager) Contact() authority.Contact {
 }
 
 func (m *Manager) askForMetadataEnd() {
-	ctx, cancel := m.opts.Tasks.WithTimeout(m.workers.Context(), time.Duration(m.heartbeats.view.Load().Lease)*time.Millisecond)
+	lease := time.Duration(m.heartbeats.view.Load().Lease) * time.Millisecond
+	ctx, cancel := m.opts.Tasks.WithTimeout(m.workers.Context(), lease)
 	defer cancel()
 	end, err := MetadataEnd(ctx, m.opts.Controller)
 	m.track(func(t *authority.Tracker, now int64) {

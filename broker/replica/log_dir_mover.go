@@ -78,8 +78,9 @@ type mover struct {
 }
 
 func newMover(m *Manager) *mover {
-	return &mover{logs: m.opts.Logs, broker: &m.broker, workers: m.workers, log: m.log, clock: m.opts.Clock, saveStarts: m.SaveLogStarts,
-		replays: m.replays, caughtUp: m.caughtUp, wake: make(chan struct{}, 1), list: map[*Partition]struct{}{},
+	return &mover{logs: m.opts.Logs, broker: &m.broker, workers: m.workers, log: m.log, clock: m.opts.Clock,
+		saveStarts: m.SaveLogStarts,
+		replays:    m.replays, caughtUp: m.caughtUp, wake: make(chan struct{}, 1), list: map[*Partition]struct{}{},
 		progress: &m.work.moves, buffers: sync.Pool{New: func() any { return new([]byte) }}}
 }
 

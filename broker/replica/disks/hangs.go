@@ -13,7 +13,7 @@ import (
 	"github.com/gregorbroker/gregor/storage/logdir"
 )
 
-// An operation on a disk cannot be cancelled, so the rest of the broker goes on without the goroutine that waits for it:
+// An operation on a disk cannot be cancelled, so the broker continues without the goroutine that waits for it:
 //
 //	stalled  after 0.5 s: the metadata (steps.go), periodic work, reports and metrics no longer wait for the disk
 //	hangs    after 5 s: if there are other disks, requests for this one are refused, so that they block no connection
@@ -65,7 +65,8 @@ func (ds *Set) checkDisks() {
 		}
 		d.hangs.Store(s.Quick >= soon || s.Slow >= timeout)
 		if max(s.Quick, s.Slow) >= timeout {
-			ds.opts.Logs.FailDir(d.Dir, fmt.Errorf("the disk has not answered for %v (log.dir.failure.timeout.ms)", timeout))
+			err := fmt.Errorf("the disk has not answered for %v (log.dir.failure.timeout.ms)", timeout)
+			ds.opts.Logs.FailDir(d.Dir, err)
 		} else if s.Slow >= soon && d.Err() == nil && d.BeginProbe() { // a sync may just have much to write
 			go func() {
 				defer d.EndProbe()
@@ -121,14 +122,14 @@ func UnlessHangs[T any](ds *Set, f func() T) (result T, ok bool) {
 	}
 	working := slices.DeleteFunc(slices.Clone(ds.all), func(d *Disk) bool { return d.hangs.Load() })
 	ds.opts.Workers.Add(1)
-	return RunUnless(func() bool { return slices.ContainsFunc(working, func(d *Disk) bool { return d.hangs.Load() }) }, func() T {
+	return RunUnless(func() bool { return slices.ContainsFunc(working, (*Disk).Hangs) }, func() T {
 		defer ds.opts.Workers.Done()
 		return f()
 	})
 }
 
-// giveUpAtStop reports whether one of the disks hangs. It takes such a disk offline, because a shutdown must not last until
-// log.dir.failure.timeout.ms.
+// giveUpAtStop reports whether one of the disks hangs. It takes such a disk offline, because a shutdown must not
+// last until log.dir.failure.timeout.ms.
 func (ds *Set) giveUpAtStop(disks []*Disk) (hangs bool) {
 	ds.checkDisks()
 	for _, d := range disks {
@@ -140,7 +141,7 @@ func (ds *Set) giveUpAtStop(disks []*Disk) (hangs bool) {
 	return hangs
 }
 
-// StopUnlessHung runs a part of the broker's shutdown. If a disk hangs, it returns without waiting for the end of that part.
+// StopUnlessHung runs a part of the broker's shutdown. If a disk hangs, it returns without waiting for that part.
 func (ds *Set) StopUnlessHung(part func()) {
 	if !ds.opts.Supervised {
 		part()
@@ -171,7 +172,8 @@ func (ds *Set) CloseLogs(brokerEpoch int64, hw func(ids.TopicPartition) (ids.Off
 		probes.Wait()
 	}
 	rest := online()
-	err, ok := RunUnless(func() bool { return ds.giveUpAtStop(rest) }, func() error { return ds.opts.Logs.Close(brokerEpoch, hw) })
+	giveUp := func() bool { return ds.giveUpAtStop(rest) }
+	err, ok := RunUnless(giveUp, func() error { return ds.opts.Logs.Close(brokerEpoch, hw) })
 	if !ok {
 		return errors.New("a log directory was not closed, because its disk does not respond")
 	}

@@ -31,7 +31,8 @@ func (f *fullness) update(seen partlog.SpaceLevel, room bool, now int64) bool {
 		if now-f.since > longestFull.Milliseconds() {
 			f.hold = 0
 		}
-		f.level, f.since, f.hold = seen, now, min(max(2*f.hold, shortestFull.Milliseconds()), longestFull.Milliseconds())
+		f.level, f.since = seen, now
+		f.hold = min(max(2*f.hold, shortestFull.Milliseconds()), longestFull.Milliseconds())
 	case seen > f.level:
 		f.level = seen
 	case f.level != partlog.SpaceForAll && seen == partlog.SpaceForAll && room && now-f.since >= f.hold:

@@ -9,8 +9,8 @@ import (
 	"github.com/gregorbroker/gregor/storage/logdir"
 )
 
-// Step is work on one partition that takes the locks of the partition or of its log. These locks are held during writes,
-// so a step waits indefinitely if the disk hangs.
+// Step is work on one partition that takes the locks of the partition or of its log. These locks are held during
+// writes, so a step waits indefinitely if the disk hangs.
 type Step struct {
 	// Key has the topic's id, so that a new topic does not wait for a deleted one of the same name.
 	Key ids.TopicIDPartition
