@@ -15,6 +15,10 @@ import (
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
+// refillSuffix ends the name of the file that Refill writes. It differs from the cleaner's suffix, because a cleaning
+// of the same segment may be running. Its end makes each start remove the file, also that of Apache Kafka.
+const refillSuffix = ".copy" + segment.CleanedSuffix
+
 // Source has the committed batches of other replicas.
 type Source interface {
 	// Fetch returns batches, beginning with the one that has the offset or follows it.
@@ -29,10 +33,9 @@ func (l *Log) Refill(base ids.Offset, source Source) error {
 	l.mu.Lock()
 	s, err := l.sealed(base)
 	r := refill{l: l, source: source, base: base, next: max(base, l.start), partial: 0 < base && base < l.logStart}
-	was := Sealed{generation: l.truncations}
+	r.truncations = l.truncations
 	if err == nil {
 		r.end = l.nextBase(s)
-		was.refills = r.end
 	}
 	l.mu.Unlock()
 	if err == nil {
@@ -42,13 +45,15 @@ func (l *Log) Refill(base ids.Offset, source Source) error {
 		return err
 	}
 	dir := l.CleanedDir()
+	dir.NameSuffix = refillSuffix
 	if err = r.write(dir); err == nil && l.beforeTruncate != nil {
 		err = l.beforeTruncate(l.tp, base) // the other replica may not have compacted these records yet
 	}
 	if err != nil {
 		return errors.Join(l.errf("copy a segment", err), segment.Remove(dir, base, "", deletion.Unfinished))
 	}
-	return l.replace(was, base, []ids.Offset{base}, r.installed)
+	return l.replace(replacement{base: base, old: []ids.Offset{base}, suffix: refillSuffix,
+		isCurrent: r.isCurrent, isNeedless: r.isNeedless, installed: r.installed})
 }
 
 // refill is the state of one call of Refill.
@@ -57,8 +62,9 @@ type refill struct {
 	source          Source
 	base, next, end ids.Offset
 	size            int64
-	partial         bool // the log starts inside the segment, whose first batches stay missing
-	otherEpochs     bool // a recovery has rebuilt the leader-epoch history without these batches
+	truncations     int64 // Log.truncations at the beginning
+	partial         bool  // the log starts inside the segment, whose first batches stay missing
+	otherEpochs     bool  // a recovery has rebuilt the leader-epoch history without these batches
 }
 
 // checkOthers returns an error if a damaged batch in another segment would stop the rebuild of the transactions halfway.
@@ -143,9 +149,20 @@ func (r *refill) add(f vfs.File, b []byte) error {
 	return err
 }
 
+// isCurrent reports whether the segment still has the offsets for which the copy was made.
+func (r *refill) isCurrent() bool {
+	s, err := r.l.sealed(r.base)
+	return err == nil && r.l.nextBase(s) == r.end && r.l.truncations == r.truncations
+}
+
+// isNeedless reports whether the local start has passed the segment. A rebuild of the transactions would then skip its
+// batches.
+func (r *refill) isNeedless() bool { return r.end <= r.l.start }
+
 // installed is called under the log's locks when the new segment has replaced the old one.
 func (r *refill) installed(s *segment.Segment) error {
 	l := r.l
+	l.dir.refills++
 	wasMissing := l.defects.list.Remove(defects.Hole, func(d defects.Defect) bool { return d.Segment == r.base })
 	if r.otherEpochs {
 		l.epochsRebuilt = false

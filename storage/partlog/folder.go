@@ -23,7 +23,8 @@ type folder struct {
 	// and the file are durable if `createdSynced` is larger than `created`.
 	created, createdSynced atomic.Int32
 	exists                 bool
-	idKnown                bool // partition.metadata holds the topic's id
+	idKnown                bool   // partition.metadata holds the topic's id
+	refills                uint32 // the number of segments that Refill has installed
 }
 
 // create creates the directory and partition.metadata if they do not exist.

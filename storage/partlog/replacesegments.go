@@ -11,8 +11,8 @@ import (
 	"github.com/gregorbroker/gregor/storage/segment"
 )
 
-// ErrChanged is returned to a cleaner if the log was truncated, or if segments were removed, after the
-// cleaner had listed the segments. The reader of a Slice gets it if a read fails after such a change.
+// ErrChanged is returned to a cleaner if the log was truncated, or if segments were removed, lost or refilled, after
+// the cleaner had listed the segments. The reader of a Slice gets it if a read fails after such a change.
 var ErrChanged = errors.New("the log has changed since it was listed")
 
 // SealedSegment is a segment that a cleaner may read and replace.
@@ -31,7 +31,7 @@ type SealedSegment struct {
 type Sealed struct {
 	Segments   []SealedSegment
 	generation int64
-	refills    ids.Offset // the end of the segment that Refill replaces, or 0
+	refills    uint32 // see folder.refills
 }
 
 // Sealed lists all segments except the active segment. It releases the log's lock after each segment,
@@ -41,7 +41,7 @@ type Sealed struct {
 func (l *Log) Sealed() (Sealed, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	out := Sealed{generation: l.truncations}
+	out := Sealed{generation: l.truncations, refills: l.dir.refills}
 	segs := l.segs
 	if len(l.defects.holes()) > 0 {
 		return out, nil
@@ -140,11 +140,27 @@ func (l *Log) CleanedDir() *segment.Dir {
 // segments or the cleaned segment exist; see finishSwaps. If the log has changed since Sealed listed
 // its segments, the error is ErrChanged and the cleaned files are removed.
 func (l *Log) Replace(was Sealed, base ids.Offset, old []ids.Offset) error {
-	return l.replace(was, base, old, func(*segment.Segment) error { return nil })
+	isCurrent := func() bool {
+		return l.truncations == was.generation && l.dir.refills == was.refills && len(l.defects.holes()) == 0
+	}
+	return l.replace(replacement{base: base, old: old, suffix: segment.CleanedSuffix, isCurrent: isCurrent})
 }
 
-// replace is Replace. It calls `installed` with the new segment before readers see it.
-func (l *Log) replace(was Sealed, base ids.Offset, old []ids.Offset, installed func(*segment.Segment) error) error {
+// replacement describes a new segment whose files are complete and synced. Its functions are called under wmu and mu.
+type replacement struct {
+	base   ids.Offset
+	old    []ids.Offset // base offsets of the consecutive segments that it replaces
+	suffix string       // of its files
+	// isCurrent reports whether the log is still in the state for which the new segment was written.
+	isCurrent func() bool
+	// isNeedless reports whether the new segment must be discarded without an error. It may be nil.
+	isNeedless func() bool
+	// installed is called with the new segment before readers see it. It may be nil.
+	installed func(*segment.Segment) error
+}
+
+func (l *Log) replace(r replacement) error {
+	base, old := r.base, r.old
 	l.mu.Lock()
 	list := l.unlist(old[0], old[len(old)-1]+1)
 	l.mu.Unlock()
@@ -159,21 +175,21 @@ func (l *Log) replace(was Sealed, base ids.Offset, old []ids.Offset, installed f
 		return err
 	}
 	first := slices.IndexFunc(l.segs, func(s *segment.Segment) bool { return s.Base == old[0] })
-	if was.refills > 0 && was.refills <= l.start { // nobody needs the segment, and a rebuild of the transactions would skip its batches
-		return l.dir.removeSuffixed(base, segment.CleanedSuffix)
+	if r.isNeedless != nil && r.isNeedless() {
+		return l.dir.removeSuffixed(base, r.suffix)
 	}
-	if first < 0 || l.truncations != was.generation || first+len(old) >= len(l.segs) || l.segs[first+len(old)-1].Base != old[len(old)-1] {
-		return errors.Join(l.errf("replace segments", ErrChanged), l.dir.removeSuffixed(base, segment.CleanedSuffix))
+	if first < 0 || !r.isCurrent() || first+len(old) >= len(l.segs) || l.segs[first+len(old)-1].Base != old[len(old)-1] {
+		return errors.Join(l.errf("replace segments", ErrChanged), l.dir.removeSuffixed(base, r.suffix))
 	}
 	l.mu.Unlock() // readers do not use these files, and wmu keeps the segments as they are
-	err := l.dir.renameCleaned(base)
+	err := l.dir.renameCleaned(base, r.suffix)
 	l.mu.Lock()
 	if err != nil { // the old segments are unchanged
 		l.dir.fileCount++ // the names of the removed files may still be on disk, see namesDirty
 		err = l.failUnlessTemporary("replace segments", err)
-		return errors.Join(err, l.dir.removeSuffixed(base, segment.CleanedSuffix), l.dir.removeSuffixed(base, segment.SwapSuffix))
+		return errors.Join(err, l.dir.removeSuffixed(base, r.suffix), l.dir.removeSuffixed(base, segment.SwapSuffix))
 	}
-	if err := l.swap(first, base, len(old), installed); err != nil {
+	if err := l.swap(first, base, len(old), r.installed); err != nil {
 		return l.fail("replace segments", err)
 	}
 	if _, err := l.dir.FS.Stat(l.dir.Path + "/" + segment.FileName(base, segment.TxnSuffix)); err == nil {
@@ -187,10 +203,10 @@ func (l *Log) replace(was Sealed, base ids.Offset, old []ids.Offset, installed f
 }
 
 // renameCleaned gives the files of a cleaned segment the suffix .swap, durably.
-func (d *folder) renameCleaned(base ids.Offset) error {
+func (d *folder) renameCleaned(base ids.Offset, suffix string) error {
 	for i := len(segment.Suffixes) - 1; i >= 0; i-- {
 		name := d.Path + "/" + segment.FileName(base, segment.Suffixes[i])
-		if err := d.FS.Rename(name+segment.CleanedSuffix, name+segment.SwapSuffix); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := d.FS.Rename(name+suffix, name+segment.SwapSuffix); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}
@@ -218,8 +234,10 @@ func (l *Log) swap(first int, base ids.Offset, n int, installed func(*segment.Se
 	fresh := segment.ExistingVerified(&l.dir.Dir, base, now)
 	segs := append([]*segment.Segment(nil), l.segs[:first]...)
 	l.segs = append(append(segs, fresh), l.segs[first+n:]...)
-	if err := installed(fresh); err != nil && l.space.asShortage(err) == nil && !indexMayBeWrong(err) && !errors.Is(err, ErrMissing) {
-		return err
+	if installed != nil {
+		if err := installed(fresh); err != nil && l.space.asShortage(err) == nil && !indexMayBeWrong(err) && !errors.Is(err, ErrMissing) {
+			return err
+		}
 	}
 	next := l.segs[first+1].Base // the snapshots between `base` and `next` belong to the merged segments and are removed
 	if err := l.producers.dropSnapshots(func(off ids.Offset) bool { return off > base && off < next }); err != nil {
