@@ -32,7 +32,7 @@ type Source interface {
 func (l *Log) Refill(base ids.Offset, source Source) error {
 	l.mu.Lock()
 	s, err := l.sealed(base)
-	r := refill{l: l, source: source, base: base, next: max(base, l.start), partial: 0 < base && base < l.logStart}
+	r := refill{l: l, source: source, base: base, next: max(base, l.start), partial: l.startsInside(base)}
 	r.truncations = l.truncations
 	if err == nil {
 		r.end = l.nextBase(s)
@@ -173,14 +173,54 @@ func (r *refill) installed(s *segment.Segment) error {
 	if !wasMissing && !r.partial {
 		return l.producers.rebuildTxns(segment.ErrNoTxnIndex, s)
 	}
+	if err := r.rebuildFrom(s); err != nil {
+		return err
+	}
+	return l.producers.load()
+}
+
+// rebuildFrom rebuilds the transaction indexes from the new segment on, and removes the later snapshots, durably.
+func (r *refill) rebuildFrom(s *segment.Segment) error {
 	st, err := r.stateBefore()
-	if err == nil {
-		err = l.producers.rebuildAfterGap(s, st)
+	if err != nil {
+		return err
 	}
-	if err == nil {
-		err = l.producers.load()
+	if err := r.l.producers.rebuildAfterGap(s, st); err != nil {
+		return err
 	}
-	return err
+	return r.l.syncEntries()
+}
+
+// finishRefills repeats rebuildFrom for each segment that the list still shows as a hole, although it is complete.
+// It must run before adoptList, which removes these entries.
+func (o *opening) finishRefills() error {
+	l := o.log
+	for _, e := range o.list.sealed {
+		if o.CleanShutdown || e.size >= 0 || e.next <= l.start {
+			continue
+		}
+		s, err := l.sealed(e.base)
+		if err != nil || l.defects.holeIn(s) != nil {
+			continue
+		}
+		l.markInUse() // Tick unloads the segments
+		s.ExpectMarkers()
+		r := refill{l: l, base: e.base, partial: l.startsInside(e.base)}
+		if err := r.rebuildFrom(s); l.rebuildIsFatal(err) {
+			return err
+		}
+	}
+	return nil
+}
+
+// startsInside reports whether the log start has passed the base offset of a segment, unless that is 0.
+// Callers hold mu.
+func (l *Log) startsInside(base ids.Offset) bool { return 0 < base && base < l.logStart }
+
+// rebuildIsFatal reports whether an error of a rebuild of the transactions must stop the log. A shortage, a damaged
+// batch and a hole must not.
+func (l *Log) rebuildIsFatal(err error) bool {
+	return err != nil && l.space.asShortage(err) == nil && !indexMayBeWrong(err) && !errors.Is(err, ErrMissing)
 }
 
 // stateBefore returns the producer state from which the new segment is replayed, now and after a restart.

@@ -136,10 +136,12 @@ func TestUnreadableTransactionIndexIsAnError(t *testing.T) {
 	}
 }
 
-func TestRefilledCommitMarkerCorrectsLaterAborts(t *testing.T) {
+// withoutCommitMarker returns a log that has lost the segment at offset 1 with a commit marker, and an intact replica.
+// The transaction index of a later segment is built across the hole.
+func withoutCommitMarker(t *testing.T, fsys vfs.FS) (l, whole *Log, _ Options) {
 	cfg := DefaultConfig()
-	write := func() (*Log, Options) {
-		o := testOptions(vfs.NewMem(), testEnv(t), &cfg)
+	write := func(fsys vfs.FS) (*Log, Options) {
+		o := testOptions(fsys, testEnv(t), &cfg)
 		l := mustOpen(t, o)
 		for i := range int64(5) { // a committed transaction, an aborted one, and a plain record
 			b, origin := makeBatch(1, 1+i, 10, i, batch.Options{Producer: &batch.Producer{ID: 1, Sequence: int32(i / 2)}, Transactional: i < 4}), Client
@@ -156,8 +158,8 @@ func TestRefilledCommitMarkerCorrectsLaterAborts(t *testing.T) {
 		}
 		return l, o
 	}
-	whole, _ := write()
-	l, o := write()
+	whole, _ = write(vfs.NewMem())
+	l, o := write(fsys)
 	err := l.Close(false)
 	names, _ := o.FS.ReadDir(o.Dir)
 	for _, e := range names {
@@ -167,7 +169,15 @@ func TestRefilledCommitMarkerCorrectsLaterAborts(t *testing.T) {
 	}
 	l = mustOpen(t, o)
 	_, _ = l.AbortedTxns(nil, 2, 5) // builds the later indexes across the gap
-	if err = errors.Join(err, l.Refill(1, otherReplica{t: t, log: whole})); err != nil {
+	if err = errors.Join(err, l.Flush()); err != nil {
+		t.Fatal(err)
+	}
+	return l, whole, o
+}
+
+func TestRefilledCommitMarkerCorrectsLaterAborts(t *testing.T) {
+	l, whole, _ := withoutCommitMarker(t, vfs.NewMem())
+	if err := l.Refill(1, otherReplica{t: t, log: whole}); err != nil {
 		t.Fatal(err)
 	}
 	if got, err := l.AbortedTxns(nil, 0, 5); err != nil || !slices.Equal(got, []AbortedTxn{{1, 2}}) {

@@ -123,6 +123,9 @@ func (o *opening) load(names []vfs.Entry) error {
 	if err := o.completeEpochs(epochsValid); err != nil {
 		return err
 	}
+	if err := o.finishRefills(); err != nil {
+		return err
+	}
 	if err := o.adoptList(o.list); err != nil {
 		return err
 	}

@@ -235,7 +235,7 @@ func (l *Log) swap(first int, base ids.Offset, n int, installed func(*segment.Se
 	segs := append([]*segment.Segment(nil), l.segs[:first]...)
 	l.segs = append(append(segs, fresh), l.segs[first+n:]...)
 	if installed != nil {
-		if err := installed(fresh); err != nil && l.space.asShortage(err) == nil && !indexMayBeWrong(err) && !errors.Is(err, ErrMissing) {
+		if err := installed(fresh); l.rebuildIsFatal(err) {
 			return err
 		}
 	}

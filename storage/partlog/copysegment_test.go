@@ -1,0 +1,79 @@
+package partlog
+
+import (
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/gregorbroker/gregor/storage/partlog/defects"
+	"github.com/gregorbroker/gregor/storage/vfs"
+)
+
+// steppedFS calls a function before each operation on the name of a file.
+type steppedFS struct {
+	vfs.FS
+	before func(step string)
+}
+
+func (s *steppedFS) OpenFile(name string, flag int) (vfs.File, error) {
+	s.before("open " + name)
+	return s.FS.OpenFile(name, flag)
+}
+
+func (s *steppedFS) Rename(from, to string) error {
+	s.before("rename " + from)
+	return s.FS.Rename(from, to)
+}
+
+func (s *steppedFS) Remove(name string) error {
+	s.before("remove " + name)
+	return s.FS.Remove(name)
+}
+
+func (s *steppedFS) SyncDir(name string) error {
+	s.before("sync " + name)
+	return s.FS.SyncDir(name)
+}
+
+// The log must still know its hole after the crash, or it must not report the committed transaction as aborted.
+func TestCrashAtEachStepOfARefill(t *testing.T) {
+	type crash struct {
+		step string
+		kept float64 // the share of the unsynced changes that survive
+		disk *vfs.Mem
+	}
+	mem := vfs.NewMem()
+	if err := errors.Join(mem.MkdirAll("/data"), mem.SyncDir("/")); err != nil {
+		t.Fatal(err)
+	}
+	fsys := &steppedFS{FS: mem, before: func(string) {}}
+	l, whole, o := withoutCommitMarker(t, fsys)
+	var crashes []crash
+	random := rand.New(rand.NewPCG(1, 1))
+	fsys.before = func(step string) {
+		for _, kept := range []float64{0, 0.5, 0.5, 0.5, 1} {
+			crashes = append(crashes, crash{step, kept, mem.CrashClone(kept, random)})
+		}
+	}
+	source := otherReplica{t: t, log: whole}
+	if err := l.Refill(1, source); err != nil {
+		t.Fatal(err)
+	}
+	fsys.before("the next flush")
+	o.Env = quietEnv()
+	o.RecoveryPoint = l.RecoveryPoint()
+	for _, c := range crashes {
+		o.FS = c.disk
+		l := mustOpen(t, o)
+		if l.Defects().Has(defects.Hole) {
+			if err := l.Refill(1, source); err != nil {
+				t.Fatal(err)
+			}
+		}
+		wantSameBatches(t, l, whole)
+		if got, err := l.AbortedTxns(nil, 0, 5); err != nil || !slices.Equal(got, []AbortedTxn{{1, 2}}) {
+			t.Errorf("crash before %s, with %v of the unsynced changes: aborted are %v, %v", c.step, c.kept, got, err)
+		}
+	}
+}
