@@ -6,7 +6,9 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/storage/partlog/defects"
+	"github.com/gregorbroker/gregor/storage/segment"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
@@ -75,5 +77,49 @@ func TestCrashAtEachStepOfARefill(t *testing.T) {
 		if got, err := l.AbortedTxns(nil, 0, 5); err != nil || !slices.Equal(got, []AbortedTxn{{1, 2}}) {
 			t.Errorf("crash before %s, with %v of the unsynced changes: aborted are %v, %v", c.step, c.kept, got, err)
 		}
+	}
+}
+
+// The producer commits a transaction, and aborts the next one before it has sent records. Without the commit marker,
+// the abort seems to cover the first transaction.
+func TestRefillEmptiesATransactionIndex(t *testing.T) {
+	cfg := DefaultConfig()
+	write := func() (*Log, Options) {
+		o := testOptions(vfs.NewMem(), testEnv(t), &cfg)
+		l := mustOpen(t, o)
+		add := func(b []byte, origin Origin) {
+			rollErr := l.Roll()
+			_, err := l.AppendAsLeader(b, 0, origin, testNow, nil)
+			if err = errors.Join(rollErr, err); err != nil {
+				t.Fatal(err)
+			}
+		}
+		add(makeBatch(1, 1, 10, 0, batch.Options{Producer: &batch.Producer{ID: 1}, Transactional: true}), Client)
+		add(txnEnd(1, 0, false, 0), Coordinator)
+		add(txnEnd(1, 0, true, 0), Coordinator)
+		add(makeBatch(1, 2, 10, 1, batch.Options{}), Client)
+		return l, o
+	}
+	whole, _ := write()
+	l, o := write()
+	if err := l.Close(false); err != nil {
+		t.Fatal(err)
+	}
+	removeFiles(o, segment.FileName(1, ""), segment.SnapshotSuffix)
+	l = mustOpen(t, o)
+	_, _ = l.AbortedTxns(nil, 2, 4) // builds the later indexes across the hole
+	if err := l.Refill(1, otherReplica{t: t, log: whole}); err != nil {
+		t.Fatal(err)
+	}
+	o.CleanShutdown = true
+	o.RecoveryPoint = l.EndOffset()
+	for restarts := range 3 {
+		if got, err := l.AbortedTxns(nil, 0, 4); err != nil || len(got) > 0 {
+			t.Errorf("after %d restarts, aborted are %v, %v", restarts, got, err)
+		}
+		if err := errors.Join(l.Flush(), l.Close(true)); err != nil {
+			t.Fatal(err)
+		}
+		l = mustOpen(t, o)
 	}
 }

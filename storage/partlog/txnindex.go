@@ -127,6 +127,11 @@ func (lp *logProducers) rebuildTxnsFrom(st *producers.State, why error, segs []*
 func (lp *logProducers) setTxns(s *segment.Segment, found []segment.AbortedTxn, why error) error {
 	missing := errors.Is(why, segment.ErrNoTxnIndex)
 	if missing && len(found) == 0 {
+		if s.Aborts > 0 {
+			if outdated, _ := s.Txns(); len(outdated) > 0 { // they were concluded across a hole
+				return s.SetTxns(nil)
+			}
+		}
 		s.SetNoAborts()
 		return nil
 	}
