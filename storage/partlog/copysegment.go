@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/gregorbroker/gregor/internal/invariant"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/deletion"
@@ -15,39 +16,57 @@ import (
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
+// Refill copies the batches of one sealed segment from other replicas, and installs them as in replacesegments.go.
+//
+// Invariants of the copy, after each fetch:
+//   - The file contains whole batches with valid CRCs, in the order of their offsets, and all inside [base, end).
+//   - It covers the offsets from the local start, or from base, up to `next`. Source.Admit decides about gaps.
+//   - `next` has grown, and next <= end.
+//
+// Locks: only the installation blocks appends for longer than the scan of one segment. checkOthers takes mu for one
+// segment at a time, and no lock is held during a fetch. So between two turns of either loop, the log may grow, be
+// truncated, cleaned, renamed or closed, and its start may move. The copy therefore relies only on the offsets that
+// Refill has read first, and isCurrent and isNeedless check them under wmu and mu. The caller must not run two
+// Refills of one log at the same time.
+//
+//	step                                          a crash leaves
+//	1. The .log file is written and synced.       the old segment; Open removes the copy
+//	2. The cleaner's checkpoint is lowered,       the old segment, and more work for the cleaner
+//	   since the copy may be less compacted.
+//	3. The copy is installed, without indexes.    the old segment, or a new one whose indexes are rebuilt
+//	4. After a hole, the later transaction        the hole's entry in SegmentListFile, so that Open repeats
+//	   indexes are rebuilt and the later          this step (finishRefills)
+//	   snapshots removed, durably.
+//	5. The list shows the segment as complete.    the same, or the final state
+//
+// Step 4 is needed because, without a commit marker, a later abort seems to cover the committed records.
+
 // refillSuffix ends the name of the file that Refill writes. It differs from the cleaner's suffix, because a cleaning
 // of the same segment may be running. Its end makes each start remove the file, also that of Apache Kafka.
 const refillSuffix = ".copy" + segment.CleanedSuffix
 
-// Source has the committed batches of other replicas.
+// Source supplies the committed batches of other replicas.
 type Source interface {
-	// Fetch returns batches, beginning with the one that has the offset or follows it.
+	// Fetch returns batches, beginning with the one that contains the offset or follows it.
 	Fetch(from ids.Offset) ([]byte, error)
 	// Admit is called for each batch before it is written. Its error ends the copy.
 	Admit(*segment.Header) error
 }
 
-// Refill replaces a sealed segment by the batches of other replicas. The segment must be committed, so that all replicas have
-// the same history up to its end. Appends and reads continue meanwhile. After an error the segment is unchanged.
+// Refill replaces a sealed segment by the batches of other replicas. The segment must be committed, so that all
+// replicas have the same history up to its end. After an error the segment is unchanged, unless the log has failed.
 func (l *Log) Refill(base ids.Offset, source Source) error {
-	l.mu.Lock()
-	s, err := l.sealed(base)
-	r := refill{l: l, source: source, base: base, next: max(base, l.start), partial: l.startsInside(base)}
-	r.truncations = l.truncations
-	if err == nil {
-		r.end = l.nextBase(s)
-	}
-	l.mu.Unlock()
-	if err == nil {
-		err = r.checkOthers(s)
-	}
+	r, s, err := l.beginRefill(base, source)
 	if err != nil {
+		return err
+	}
+	if err := r.checkOthers(s); err != nil {
 		return err
 	}
 	dir := l.CleanedDir()
 	dir.NameSuffix = refillSuffix
 	if err = r.write(dir); err == nil && l.beforeTruncate != nil {
-		err = l.beforeTruncate(l.tp, base) // the other replica may not have compacted these records yet
+		err = l.beforeTruncate(l.tp, base)
 	}
 	if err != nil {
 		return errors.Join(l.errf("copy a segment", err), segment.Remove(dir, base, "", deletion.Unfinished))
@@ -58,38 +77,75 @@ func (l *Log) Refill(base ids.Offset, source Source) error {
 
 // refill is the state of one call of Refill.
 type refill struct {
-	l               *Log
-	source          Source
-	base, next, end ids.Offset
-	size            int64
-	truncations     int64 // Log.truncations at the beginning
-	partial         bool  // the log starts inside the segment, whose first batches stay missing
-	otherEpochs     bool  // a recovery has rebuilt the leader-epoch history without these batches
+	l      *Log
+	source Source
+
+	// These fields describe the log when Refill began.
+	base, end   ids.Offset // of the segment
+	truncations int64
+	partial     bool // the log starts inside the segment, whose first batches stay missing
+
+	// These fields describe the copy.
+	next        ids.Offset // of the next fetch
+	size        int64      // in bytes
+	otherEpochs bool       // a batch contradicts the leader-epoch history, which a recovery has rebuilt without it
 }
 
-// checkOthers returns an error if a damaged batch in another segment would stop the rebuild of the transactions halfway.
+// beginRefill also returns the segment that will be replaced.
+func (l *Log) beginRefill(base ids.Offset, source Source) (*refill, *segment.Segment, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	s, err := l.sealed(base)
+	if err != nil {
+		return nil, nil, err
+	}
+	r := &refill{l: l, source: source, base: base, end: l.nextBase(s), truncations: l.truncations,
+		partial: l.startsInside(base), next: max(base, l.start)}
+	return r, s, nil
+}
+
+// checkOthers returns an error if a damaged batch in another segment would stop the rebuild of the transactions.
+// The rebuild reads from the last snapshot up to the replaced segment, and after a hole up to the end of the log.
 func (r *refill) checkOthers(replaced *segment.Segment) error {
 	l := r.l
 	l.mu.Lock()
 	st, err := l.producers.stateBefore(r.base)
-	segs, gap := slices.Clone(l.segs), l.defects.holeIn(replaced) != nil || r.partial
+	segs := slices.Clone(l.segs)
+	readsLater := l.defects.holeIn(replaced) != nil || r.partial
 	l.mu.Unlock()
-	for i := 0; err == nil && i < len(segs) && (gap || segs[i] != replaced); i++ {
-		l.mu.Lock()
-		if s := segs[i]; s != replaced && !l.closed && l.segs.contains(s) && l.nextBase(s) > st.End() {
-			loaded := s.Loaded()
-			if found := l.eachProducerBatch(s, st.End(), func(*producers.Batch) error { return nil }); l.defects.report(found) {
-				err = l.errf("copy a segment", found)
-			}
-			l.unloadAgain(s, loaded)
-		}
-		l.mu.Unlock()
+	if err != nil {
+		return err
 	}
-	return err
+	for _, s := range segs {
+		if s == replaced && !readsLater {
+			break
+		}
+		if s == replaced {
+			continue
+		}
+		if err := l.findDamageFrom(s, st.End()); err != nil {
+			return l.errf("copy a segment", err)
+		}
+	}
+	return nil
 }
 
-// write writes only the log file. If a crash follows its renaming, the lack of an offset index makes Open build the
-// transaction index.
+// findDamageFrom reads a segment from an offset on, as a rebuild of the transactions does. It reports and returns only
+// damage, and skips a segment that has left the log.
+func (l *Log) findDamageFrom(s *segment.Segment, from ids.Offset) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.closed || !l.segs.contains(s) || l.nextBase(s) <= from {
+		return nil
+	}
+	defer l.unloadAgain(s, s.Loaded())
+	if err := l.eachProducerBatch(s, from, func(*producers.Batch) error { return nil }); l.defects.report(err) {
+		return err
+	}
+	return nil
+}
+
+// write is step 1. It writes no offset index, whose absence makes Open build the transaction index.
 func (r *refill) write(dir *segment.Dir) error {
 	out, err := segment.Create(dir, r.base, 0, 0)
 	if err != nil {
@@ -101,13 +157,16 @@ func (r *refill) write(dir *segment.Dir) error {
 		return err
 	}
 	for r.next < r.end {
-		b, err := r.source.Fetch(r.next)
+		from := r.next
+		b, err := r.source.Fetch(from)
 		if err == nil {
 			err = r.add(f, b)
 		}
 		if err != nil {
 			return err
 		}
+		hasAdvanced := from < r.next && r.next <= r.end
+		invariant.Check(hasAdvanced, "%s: a copy up to offset %d went from %d to %d", r.l.tp, r.end, from, r.next)
 	}
 	return f.Sync()
 }
@@ -127,8 +186,9 @@ func (r *refill) add(f vfs.File, b []byte) error {
 		case h.Base >= r.end: // compaction has removed the rest
 			r.next = r.end
 			continue
-		case h.Last < r.next || h.Base < r.base || h.Next() > r.end || h.Base < r.next && r.size+int64(n) > 0:
-			return fmt.Errorf("another replica has a batch from offset %d to %d, which does not fit into the segment", h.Base, h.Last)
+		case !r.fits(&h, r.size+int64(n) == 0):
+			return fmt.Errorf("another replica has a batch from offset %d to %d, which does not fit into the segment",
+				h.Base, h.Last)
 		}
 		if err := r.source.Admit(&h); err != nil {
 			return err
@@ -149,6 +209,13 @@ func (r *refill) add(f vfs.File, b []byte) error {
 	return err
 }
 
+// fits reports whether a batch continues the copy. Only the first batch may begin before `next`, which is then the
+// local start.
+func (r *refill) fits(h *segment.Header, isFirst bool) bool {
+	isInside := r.base <= h.Base && h.Last < r.end
+	return isInside && r.next <= h.Last && (isFirst || r.next <= h.Base)
+}
+
 // isCurrent reports whether the segment still has the offsets for which the copy was made.
 func (r *refill) isCurrent() bool {
 	s, err := r.l.sealed(r.base)
@@ -159,7 +226,7 @@ func (r *refill) isCurrent() bool {
 // batches.
 func (r *refill) isNeedless() bool { return r.end <= r.l.start }
 
-// installed is called under the log's locks when the new segment has replaced the old one.
+// installed updates what the log has derived from the old segment. It includes step 4.
 func (r *refill) installed(s *segment.Segment) error {
 	l := r.l
 	l.dir.refills++

@@ -13,19 +13,12 @@ import (
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
-// A cleaned segment replaces the segments from which it was made. This takes four durable steps, with
-// Kafka's file names:
+// Open ends each replacement of segments that a crash has interrupted. replacesegments.go numbers the steps, whose file
+// names are Kafka's.
 //
-//  1. <base>.log.cleaned and its indexes are written and synced.
-//  2. They are renamed: .swap replaces .cleaned. The .log file is renamed last. From now on
-//     the new files are valid.
-//  3. The old segments are renamed to .deleted.
-//  4. The new files are renamed again, without .swap. The .log file is renamed last.
-//
-// A crash before the end of step 2 leaves .cleaned files. The next start removes these files. A later
-// crash leaves a .log.swap file. If all old segments are still there, the next start keeps them, because nothing
-// shows that the new file has its end. Otherwise it removes them, or sets them aside if the new file is damaged, and
-// completes step 4.
+// Files with the suffix .cleaned are removed. If a .log.swap file exists and no old segment is renamed yet, the old
+// segments are kept, because nothing shows that the new file is complete. Otherwise they are removed, or set aside if
+// the new file is damaged, and the new files get their final names.
 
 // finishSwaps completes or undoes a replacement of segments that a crash interrupted. It returns the
 // remaining directory entries.
@@ -106,7 +99,7 @@ func (d *folder) finishSwap(base ids.Offset, hasLog bool, names []vfs.Entry, asi
 	return InstallSwap(&d.Dir, base)
 }
 
-// hasOldSegments reports whether step 3 has not begun for the only .log.swap file. Apache Kafka leaves several of them
+// hasOldSegments reports whether step 5 has not begun for the only .log.swap file. Apache Kafka leaves several of them
 // when it splits a segment.
 func hasOldSegments(base ids.Offset, names []vfs.Entry) (has bool) {
 	first := segment.FileName(base, segment.LogSuffix)

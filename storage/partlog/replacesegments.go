@@ -6,10 +6,43 @@ import (
 	"math"
 	"slices"
 
+	"github.com/gregorbroker/gregor/internal/invariant"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/deletion"
 	"github.com/gregorbroker/gregor/storage/segment"
 )
+
+// A replacement puts one new segment in the place of consecutive sealed segments. The cleaner and Refill use it.
+//
+// Invariants:
+//   - The new segment has the base offset of the first old one. The active segment is never replaced.
+//   - The new files are synced before the first old file is renamed.
+//   - A read finds the old segments or the new one, never both. A reader that holds an old file can finish.
+//   - The new segment is installed only if the log is still in the state for which it was written (isCurrent).
+//     So a cleaning neither undoes a truncation or a refill, nor hides a hole.
+//   - SegmentListFile lists no old segment as complete while the files change. Open would report a hole otherwise.
+//
+// Locks: steps 1 and 2 write without a lock of the log, so the log may change in any way until step 3 checks it. From
+// step 3 on, wmu is held, so nothing else changes l.segs or the directory's path. mu is held too, except in steps 4
+// and 7: readers continue during those syncs.
+//
+//	step                                                after a crash, Open
+//	1. The caller writes and syncs the .cleaned files.  removes them
+//	2. The old segments leave the list, durably.        lists them again
+//	3. The log is checked. Nothing is written.
+//	4. The new files are renamed to .swap, the .log     keeps the old segments; it may also continue with
+//	   file last. The directory is synced.              step 5 once the .log.swap file exists
+//	5. The old files are renamed to .deleted. The       removes the old segments that the new one overlaps,
+//	   directory is synced.                             and continues with step 6
+//	6. The new files lose .swap, the .log file last.    renames the rest, or rebuilds the indexes
+//	   l.segs changes, and snapshots inside the new
+//	   segment are removed.
+//	7. The directory is synced.                         finds the new segment
+//	8. The new segment enters the list.                 lists it
+//
+// finishswap.go implements the right column. An error up to step 4 leaves the old segments in the log, although not
+// in the list. A later error stops the log. The exceptions are a sync that a shortage postpones, and the errors that
+// rebuildIsFatal tolerates.
 
 // ErrChanged is returned to a cleaner if the log was truncated, or if segments were removed, lost or refilled, after
 // the cleaner had listed the segments. The reader of a Slice gets it if a read fails after such a change.
@@ -134,12 +167,11 @@ func (l *Log) CleanedDir() *segment.Dir {
 	return &segment.Dir{FS: l.dir.FS, Path: l.dir.Path, NameSuffix: segment.CleanedSuffix}
 }
 
-// Replace installs a cleaned segment in place of the segments from which it was made. The argument
-// base is the base offset of the cleaned segment, and the last argument has the base offsets of the
-// old segments. The files of the cleaned segment must be synced already. After a crash either the old
-// segments or the cleaned segment exist; see finishSwaps. If the log has changed since Sealed listed
-// its segments, the error is ErrChanged and the cleaned files are removed.
+// Replace installs a cleaned segment in place of the segments with the base offsets `old`. Its own base offset is
+// old[0], and its files must be synced. If the log has changed since Sealed listed its segments, the error is
+// ErrChanged and the cleaned files are removed.
 func (l *Log) Replace(was Sealed, base ids.Offset, old []ids.Offset) error {
+	invariant.Check(base == old[0], "%s: the segment at %d replaces those from %d on", l.tp, base, old[0])
 	isCurrent := func() bool {
 		return l.truncations == was.generation && l.dir.refills == was.refills && len(l.defects.holes()) == 0
 	}
@@ -159,14 +191,16 @@ type replacement struct {
 	installed func(*segment.Segment) error
 }
 
+// replace takes the steps 2 to 8.
 func (l *Log) replace(r replacement) error {
-	base, old := r.base, r.old
+	const op = "replace segments"
 	l.mu.Lock()
-	list := l.unlist(old[0], old[len(old)-1]+1)
+	list := l.unlist(r.base, r.old[len(r.old)-1]+1)
 	l.mu.Unlock()
 	if err := list.write(); err != nil {
-		return l.readFailed("replace segments", err)
+		return l.readFailed(op, err)
 	}
+
 	l.wmu.Lock()
 	defer l.wmu.Unlock()
 	l.mu.Lock()
@@ -174,38 +208,53 @@ func (l *Log) replace(r replacement) error {
 	if err := l.usable(); err != nil {
 		return err
 	}
-	first := slices.IndexFunc(l.segs, func(s *segment.Segment) bool { return s.Base == old[0] })
 	if r.isNeedless != nil && r.isNeedless() {
-		return l.dir.removeSuffixed(base, r.suffix)
+		return l.dir.removeSuffixed(r.base, r.suffix)
 	}
-	if first < 0 || !r.isCurrent() || first+len(old) >= len(l.segs) || l.segs[first+len(old)-1].Base != old[len(old)-1] {
-		return errors.Join(l.errf("replace segments", ErrChanged), l.dir.removeSuffixed(base, r.suffix))
+	first, found := l.segs.findSealed(r.old)
+	if !found || !r.isCurrent() {
+		return errors.Join(l.errf(op, ErrChanged), l.dir.removeSuffixed(r.base, r.suffix))
 	}
-	l.mu.Unlock() // readers do not use these files, and wmu keeps the segments as they are
-	err := l.dir.renameCleaned(base, r.suffix)
-	l.mu.Lock()
-	if err != nil { // the old segments are unchanged
+
+	if err := l.withoutMu(func() error { return l.dir.renameToSwap(r.base, r.suffix) }); err != nil {
 		l.dir.fileCount++ // the names of the removed files may still be on disk, see namesDirty
-		err = l.failUnlessTemporary("replace segments", err)
-		return errors.Join(err, l.dir.removeSuffixed(base, r.suffix), l.dir.removeSuffixed(base, segment.SwapSuffix))
+		err = l.failUnlessTemporary(op, err)
+		return errors.Join(err, l.dir.removeSuffixed(r.base, r.suffix), l.dir.removeSuffixed(r.base, segment.SwapSuffix))
 	}
-	if err := l.swap(first, base, len(old), r.installed); err != nil {
-		return l.fail("replace segments", err)
+	now := l.env.Clock()
+	if err := l.discardReplaced(l.segs[first:first+len(r.old)], now); err != nil {
+		return l.fail(op, err)
 	}
-	if _, err := l.dir.FS.Stat(l.dir.Path + "/" + segment.FileName(base, segment.TxnSuffix)); err == nil {
-		l.segs[first].ExpectAborts()
+	if err := l.installNew(r, first, now); err != nil {
+		return l.fail(op, err)
 	}
-	if l.defects.forgetHoles() { // the log start had passed them
-		return l.planList().write()
+	err := l.withoutMu(func() error { return l.dir.FS.SyncDir(l.dir.Path) })
+	if l.space.asShortage(err) != nil {
+		l.dir.fileCount++ // see namesDirty
+	} else if err != nil {
+		return l.fail(op, err)
 	}
-	l.addToList(first, first+1)
-	return nil
+	return l.listNew(first)
 }
 
-// renameCleaned gives the files of a cleaned segment the suffix .swap, durably.
-func (d *folder) renameCleaned(base ids.Offset, suffix string) error {
-	for i := len(segment.Suffixes) - 1; i >= 0; i-- {
-		name := d.Path + "/" + segment.FileName(base, segment.Suffixes[i])
+// withoutMu releases mu while it calls f. Callers hold wmu and mu.
+func (l *Log) withoutMu(f func() error) error {
+	l.mu.Unlock()
+	defer l.mu.Lock()
+	return f()
+}
+
+// findSealed returns the index of the segment at bases[0], and whether the given segments are still there and sealed.
+func (all segments) findSealed(bases []ids.Offset) (first int, found bool) {
+	first = slices.IndexFunc(all, func(s *segment.Segment) bool { return s.Base == bases[0] })
+	last := first + len(bases) - 1
+	return first, first >= 0 && last+1 < len(all) && all[last].Base == bases[len(bases)-1]
+}
+
+// renameToSwap is step 4. The files of the new segment end with `suffix`.
+func (d *folder) renameToSwap(base ids.Offset, suffix string) error {
+	for _, kind := range slices.Backward(segment.Suffixes[:]) {
+		name := d.Path + "/" + segment.FileName(base, kind)
 		if err := d.FS.Rename(name+suffix, name+segment.SwapSuffix); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
@@ -213,9 +262,11 @@ func (d *folder) renameCleaned(base ids.Offset, suffix string) error {
 	return d.FS.SyncDir(d.Path)
 }
 
-func (l *Log) swap(first int, base ids.Offset, n int, installed func(*segment.Segment) error) error {
-	now, files := l.env.Clock(), l.dir.fileCount
-	for _, s := range l.segs[first : first+n] {
+// discardReplaced is step 5. Its sync may be postponed only for a single segment. Otherwise a power cut could bring
+// back an old segment that overlaps the new one.
+func (l *Log) discardReplaced(old segments, now int64) error {
+	files := l.dir.fileCount
+	for _, s := range old {
 		if err := l.discard(s, now+l.config.Load().FileDeleteDelayMs, deletion.Compacted); err != nil {
 			return err
 		}
@@ -223,32 +274,37 @@ func (l *Log) swap(first int, base ids.Offset, n int, installed func(*segment.Se
 	if err := l.syncEntries(); err != nil {
 		return err
 	}
-	if n > 1 && l.dir.fileCount > files { // not durable yet, and after a power cut an old segment could overlap the new one
-		if err := l.dir.FS.SyncDir(l.dir.Path); err != nil {
+	if isPostponed := l.dir.fileCount > files; isPostponed && len(old) > 1 {
+		return l.dir.FS.SyncDir(l.dir.Path)
+	}
+	return nil
+}
+
+// installNew is step 6. The old segments begin at the index `first` of l.segs.
+func (l *Log) installNew(r replacement, first int, now int64) error {
+	if err := renameSwap(&l.dir.Dir, r.base); err != nil {
+		return err
+	}
+	fresh := segment.ExistingVerified(&l.dir.Dir, r.base, now)
+	l.segs = slices.Concat(l.segs[:first], segments{fresh}, l.segs[first+len(r.old):])
+	if r.installed != nil {
+		if err := r.installed(fresh); l.rebuildIsFatal(err) {
 			return err
 		}
 	}
-	if err := renameSwap(&l.dir.Dir, base); err != nil {
-		return err
+	next := l.segs[first+1].Base
+	return l.producers.dropSnapshots(func(off ids.Offset) bool { return r.base < off && off < next })
+}
+
+// listNew is step 8, for the segment with the index i.
+func (l *Log) listNew(i int) error {
+	s := l.segs[i]
+	if _, err := l.dir.FS.Stat(l.dir.Path + "/" + segment.FileName(s.Base, segment.TxnSuffix)); err == nil {
+		s.ExpectAborts()
 	}
-	fresh := segment.ExistingVerified(&l.dir.Dir, base, now)
-	segs := append([]*segment.Segment(nil), l.segs[:first]...)
-	l.segs = append(append(segs, fresh), l.segs[first+n:]...)
-	if installed != nil {
-		if err := installed(fresh); l.rebuildIsFatal(err) {
-			return err
-		}
+	if l.defects.forgetHoles() { // a merged segment had a hole before the local start, or was lost during step 4
+		return l.planList().write()
 	}
-	next := l.segs[first+1].Base // the snapshots between `base` and `next` belong to the merged segments and are removed
-	if err := l.producers.dropSnapshots(func(off ids.Offset) bool { return off > base && off < next }); err != nil {
-		return err
-	}
-	l.mu.Unlock() // the new segment can be read during the sync
-	err := l.dir.FS.SyncDir(l.dir.Path)
-	l.mu.Lock()
-	if l.space.asShortage(err) != nil {
-		l.dir.fileCount++ // see namesDirty
-		return nil
-	}
-	return err
+	l.addToList(i, i+1)
+	return nil
 }
