@@ -6,11 +6,39 @@ import (
 	"errors"
 	"io"
 
+	"github.com/gregorbroker/gregor/internal/invariant"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/deletion"
 	"github.com/gregorbroker/gregor/storage/epochs"
 )
+
+// A recovery scans a segment from its last usable index entry before the recovery point. It checks each batch: size,
+// magic, CRC, and that offsets and leader epochs never decrease. The last two checks find old batches in reused blocks.
+//
+// Invariants:
+//   - The result is a prefix of the file. No byte is changed or moved.
+//   - From the recovery point on, an invalid batch is an unfinished write. The file is cut there.
+//   - Before the recovery point, an invalid batch is damage. It is kept, reported, and not marked as verified. It is
+//     cut off only if neither its header nor a search leads to a next batch, and the segment is the last one or ends
+//     after the recovery point.
+//   - Bytes that are cut off go to RecoverOptions.Keep if they were durable, or contain a whole batch.
+//   - Index entries from the recovery point on are rebuilt. If a scan from an earlier entry fails, all entries are.
+//   - Batches before the start of the scan are not checked, and not marked as verified.
+//
+// Locks: none. The log is being opened, so no other goroutine has the segment.
+//
+// The scan writes nothing. finishRecovery then takes these steps:
+//
+//	step                                             a crash leaves
+//	1. Keep copies the end of the file, durably.     the whole file, and perhaps a copy
+//	2. The file is cut, without a sync.              the whole file or the cut one
+//	3. The transaction index is cut and synced.      perhaps entries after the end of the file
+//	4. The file is synced. Then the indexes are      index files that are outdated or incomplete
+//	   written and synced.
+//
+// A recovery does not raise the recovery point, so the next one repairs each of these states. If nothing is cut or
+// damaged and the index files are only incomplete, step 4 does not sync the file, and may postpone the indexes.
 
 // CutSuffix ends the name of a file with bytes that a recovery has cut off a segment.
 const CutSuffix = ".cut"
@@ -32,7 +60,7 @@ type RecoverOptions struct {
 	// Epochs is the leader-epoch history. A flushed batch that contradicts the history is kept but not
 	// marked as verified. Later batches are not compared with this batch's epoch.
 	Epochs epochs.History
-	// OnBatch is called for every batch in order.
+	// OnBatch is called for each batch that the scan indexes, in order. A second scan begins again at the first batch.
 	OnBatch func(h *Header) error
 	// Keep is called before the bytes [from, to) are cut off, unless they are only an unfinished write. It must copy them
 	// durably. May be nil.
@@ -53,17 +81,6 @@ type Recovered struct {
 }
 
 // Recover finds the end of the log and rebuilds the index entries after the recovery point.
-//
-// It starts at the last index entry before the recovery point and checks every batch: size, magic,
-// CRC, and that offsets and leader epochs never decrease. If a part of the file was reused, it may
-// still hold old batches. The checks of offsets and epochs find them. The file is cut at the first
-// batch that fails a check.
-//
-// Batches before the recovery point were written completely. If such a batch fails a check, it was
-// damaged later. So the batch is kept, skipped and reported. If the batch's header does not lead to
-// the next batch, Recover searches the file for the next whole batch. If there is no whole batch and
-// this is the last segment, the damaged batch is cut off: the disk lost the end of the log, or an
-// older copy was restored.
 func (s *Segment) Recover(o RecoverOptions) (Recovered, error) {
 	f, err := s.Log()
 	if err != nil {
@@ -112,13 +129,14 @@ func (s *Segment) Recover(o RecoverOptions) (Recovered, error) {
 	return r.out, nil
 }
 
+// recovery is the state of a scan.
 type recovery struct {
 	s   *Segment
 	o   RecoverOptions
 	f   *File
 	buf []byte
 	out Recovered
-	pos int64 // end of the last batch that was kept
+	pos int64 // end of the last batch that was kept; the file is cut here, and out.Next is the offset here
 	// times holds the entries of the time index file that no batch has confirmed yet. It is nil if the file is wrong.
 	times TimeIndex
 	// newest is the last time entry before the recovery point, until its batch is read. It may be nil.
@@ -135,57 +153,72 @@ func (r *recovery) run(start, end int64) error {
 	rd := NewReader(r.f, start, end, r.buf)
 	r.pos = start
 	for {
-		h, _, pos, err := rd.Next()
-		if err == nil {
-			err = r.check(&h, pos)
-		}
-		if err == nil {
-			err = r.checkGap(rd, &h, pos)
-		}
-		if err == nil {
-			err = r.checkNewEpoch(rd, &h, pos)
-		}
-		if err == io.EOF {
+		h, pos, err := r.nextChecked(rd)
+		switch {
+		case err == nil:
+			if err := r.accept(&h, pos, start == 0); err != nil {
+				return err
+			}
+		case err == io.EOF:
 			if r.out.Next < r.o.FlushedEnd && start > 0 && pos == start {
 				return &CorruptError{r.f.Name(), pos, "the index points to the end of the log"}
 			}
 			return nil
-		}
-		if err != nil {
-			if !errors.Is(err, ErrCorrupt) {
+		case errors.Is(err, ErrCorrupt):
+			if more, err := r.handleInvalid(rd, pos, start, end, err); !more || err != nil {
 				return err
 			}
-			if over, err := r.passOver(rd, pos, err, end); over || err != nil {
-				if err != nil {
-					return err
-				}
-				continue
-			}
-			if r.out.Next >= r.o.FlushedEnd {
-				r.out.Cause, r.out.Truncated = err, end-r.pos
-				return nil
-			}
-			if pos == start && start > 0 {
-				return err // perhaps the index entry was wrong and no batch begins there
-			}
-			if more, err := r.searchNext(rd, pos, end, err); !more || err != nil {
-				return err
-			}
-			continue
-		}
-		r.s.indexBatch(&h, pos, r.o.Interval)
-		if err := r.compareTimes(&h, pos); err != nil {
+		default:
 			return err
 		}
-		// The scan began at the first batch because the index is missing or empty.
-		r.s.hasMarkers = r.s.hasMarkers || start == 0 && h.Control() && h.Transactional()
-		if r.o.OnBatch != nil {
-			if err := r.o.OnBatch(&h); err != nil {
-				return err
-			}
-		}
-		r.advance(&h, pos)
 	}
+}
+
+// nextChecked reads the next batch, and compares it with its neighbours.
+func (r *recovery) nextChecked(rd *Reader) (h Header, pos int64, err error) {
+	h, _, pos, err = rd.Next()
+	if err == nil {
+		err = r.check(&h, pos)
+	}
+	if err == nil {
+		err = r.checkGap(rd, &h, pos)
+	}
+	if err == nil {
+		err = r.checkNewEpoch(rd, &h, pos)
+	}
+	return h, pos, err
+}
+
+// accept indexes a valid batch. If the scan covers the whole file, the transaction index may be missing like the
+// offset index, so a marker is recorded.
+func (r *recovery) accept(h *Header, pos int64, scansAll bool) error {
+	r.s.indexBatch(h, pos, r.o.Interval)
+	if err := r.compareTimes(h, pos); err != nil {
+		return err
+	}
+	r.s.hasMarkers = r.s.hasMarkers || scansAll && h.Control() && h.Transactional()
+	if r.o.OnBatch != nil {
+		if err := r.o.OnBatch(h); err != nil {
+			return err
+		}
+	}
+	r.advance(h, pos)
+	return nil
+}
+
+// handleInvalid skips the invalid batch at pos, or ends the scan of [start, end). It reports whether the scan goes on.
+func (r *recovery) handleInvalid(rd *Reader, pos, start, end int64, cause error) (more bool, _ error) {
+	if skipped, err := r.passOver(rd, pos, cause, end); skipped || err != nil {
+		return skipped, err
+	}
+	if r.out.Next >= r.o.FlushedEnd {
+		r.out.Cause, r.out.Truncated = cause, end-r.pos
+		return false, nil
+	}
+	if pos == start && start > 0 {
+		return false, cause // perhaps the index entry was wrong and no batch begins there
+	}
+	return r.searchNext(rd, pos, end, cause)
 }
 
 // compareTimes compares the time index file with a batch that was just indexed. It returns an error if the entry on which
@@ -477,10 +510,10 @@ func (s *Segment) laterTimeEntries() (TimeIndex, error) {
 	return append(TimeIndex{}, rest...), err
 }
 
-// finishRecovery cuts the log and the transaction index, and saves the offset and time
-// indexes if their files are wrong.
+// finishRecovery makes the files match the result of the scan.
 func (s *Segment) finishRecovery(r *recovery, end int64) error {
 	good, next, damaged := r.pos, r.out.Next, len(r.out.Damaged) > 0
+	invariant.Check(good <= end, "%s: the recovery keeps %d of %d bytes", r.f.Name(), good, end)
 	if good < end {
 		if err := r.cut(end); err != nil {
 			return err
@@ -510,8 +543,8 @@ func (s *Segment) finishRecovery(r *recovery, end int64) error {
 	return s.Save(true, false)
 }
 
-// cut removes the bytes after the last good batch. Bytes that were durable are copied first. So are bytes with a whole
-// batch among them, because the recovery point may be old, or its checkpoint may be lost.
+// cut removes the bytes after the last good batch. A whole batch among them may have been durable too, because the
+// recovery point may be old, or its checkpoint may be lost.
 func (r *recovery) cut(end int64) error {
 	why := deletion.Unfinished
 	if r.o.Keep != nil {
@@ -533,7 +566,7 @@ func (r *recovery) cut(end int64) error {
 	return deletion.Truncate(r.f, r.pos, why)
 }
 
-// begins returns true if the given entries start with the contents of the index file.
+// begins reports whether the given entries start with the contents of the index file.
 func (s *Segment) begins(entries []byte, suffix string) (bool, error) {
 	b, err := readIndexFile(s.dir.FS, s.name(suffix))
 	return bytes.HasPrefix(entries, b), err
