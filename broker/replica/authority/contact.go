@@ -8,13 +8,14 @@ type ContactState uint8
 const (
 	// Current means that the broker has a lease.
 	Current ContactState = iota
-	// WithoutController means that the broker hears no controller, but some follower.
+	// WithoutController means that no controller answers, but a follower still fetches.
 	WithoutController
-	// Isolated means that the broker hears neither. It has probably been fenced.
+	// Isolated means that no controller answers and no follower fetches. The broker has probably been fenced.
 	Isolated
 	// Behind means that the controller answers, but the broker lacks its metadata.
 	Behind
-	// Stuck means that this has lasted for Times.MetadataLag. The broker must ask to be fenced, so that other replicas lead.
+	// Stuck means that the broker has been Behind for Times.MetadataLag. It must ask to be fenced, so that other
+	// replicas take over.
 	Stuck
 )
 
@@ -22,7 +23,7 @@ const (
 type Contact struct {
 	State ContactState
 	// OthersMayKnowMore is set if clients should ask another broker. If all other brokers keep fetching from this one,
-	// only the controllers are away.
+	// only the controllers are unreachable.
 	OthersMayKnowMore bool
 	WithoutLeaseMs    int64
 }

@@ -1,6 +1,6 @@
 // Package authority decides what the leader of a partition may do while its metadata may be outdated. It is pure.
 //
-// The controller replaces a running leader against its will in two ways, and the leader can foresee both:
+// The controller has two ways to replace a running leader without a plan, and the leader can predict both:
 //
 //   - It fences a broker whose session has ended. Each answered heartbeat therefore gives the broker a lease, which ends
 //     shortly before the session.

@@ -9,7 +9,8 @@ import (
 )
 
 // offers stores, for each topic, the number of the latest heartbeat at which the controller could elect successors.
-// Views share the map and the slice, so both are replaced and never changed.
+// tracker.go has the invariants of these numbers. Views share the map and the slice, so both are replaced and never
+// changed.
 type offers struct {
 	latest int64 // for the topics that are not in kept
 	kept   map[ids.TopicID]int64
@@ -27,8 +28,8 @@ func (o *offers) of(topic ids.TopicID) int64 {
 // HeartbeatSent must be called before a heartbeat is sent. It takes the topics that the broker wants to keep, and returns
 // those that HealthReport.KeptTopics must contain. The controller respects them if the broker is only slow.
 //
-// After an unanswered heartbeat, the broker keeps that heartbeat's topics too. Only a response ends an offer, so a topic that
-// is offered during an outage of the controllers would step down until they return.
+// After an unanswered offer, the broker also keeps the topics that it kept then. An offer stays open at least until a
+// response arrives, so a topic that is offered during an outage of the controllers would step down until they return.
 func (t *Tracker) HeartbeatSent(wanted []ids.TopicID) (kept []ids.TopicID) {
 	if isUnanswered := t.view.offers.latest > t.answered; isUnanswered {
 		kept = slices.Collect(maps.Keys(t.view.offers.kept))
@@ -63,6 +64,7 @@ func (t *Tracker) setImpaired(all []extensions.Impairment) {
 	}
 }
 
+// offer opens an offer for all topics but the kept ones, whose earlier offers stay as they are.
 func (t *Tracker) offer(heartbeat int64, kept []ids.TopicID) {
 	before := t.view.offers
 	next := offers{latest: heartbeat, kept: make(map[ids.TopicID]int64, len(kept))}

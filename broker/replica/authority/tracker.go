@@ -4,9 +4,37 @@ import (
 	"math"
 	"slices"
 
+	"github.com/gregorbroker/gregor/internal/invariant"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
+
+// A broker sends one heartbeat at a time. Heartbeats are numbered from 1 by their responses, so the heartbeat in flight
+// has the number answered+1, and shares it with the unanswered ones just before it. 0 means none.
+//
+// An answered heartbeat is pending until the broker has applied the metadata that the controller had at that time,
+// because partitions also move away from a broker that is not fenced. The heartbeat is then complete, and so are all
+// earlier ones. The responses up to the first one that shows the broker unfenced are never pending. With
+// Apache Kafka's controller, the broker may have to complete a heartbeat without proof: see MetadataEndAnswered.
+//
+// Invariants of the numbers, of which only askedFor ever decreases:
+//
+//	caughtUp < pending[0].number < … < pending[last].number = answered
+//	caughtUp <= answered                         the latest complete heartbeat
+//	askedFor <= answered                         the running request names the offset for the heartbeats up to it
+//	offers.kept[topic] <= offers.latest <= answered+1
+//
+// Invariants of the lease, once it has begun:
+//   - It ends at most Times.Lease after a heartbeat was sent whose response showed the broker unfenced.
+//   - A response that shows the broker fenced ends it, and no earlier heartbeat renews it.
+//   - Only a complete heartbeat renews a lease that has ended. A pending one extends a running lease, but at most
+//     to confirmed+Times.MetadataLag.
+//
+// Invariant of the offers: the offer of a topic is open while its number is above caughtUp. So only a complete
+// heartbeat closes it: neither time nor a response that omits the impairment does.
+//
+// Locks: the caller serializes all calls of a Tracker. A View never changes, and needs no lock. Nothing is stored, so
+// a new process begins with a new Tracker. The files in testdata show these rules step by step.
 
 // Tracker derives the View of a broker from its heartbeats and its applied metadata. Times are in ms.
 type Tracker struct {
@@ -20,15 +48,14 @@ type Tracker struct {
 	askedFor  int64      // number of the heartbeat after which the running request was sent; 0 if there is none
 	mayNotAsk bool       // the controller has rejected that request
 	end       ids.Offset // its latest result
-	endSince  int64      // time at which this result came first
+	endSince  int64      // time at which this result was first returned
 }
 
-// renewal is an answered heartbeat. It counts only when the metadata is applied up to the offset that the controller had
-// then, because partitions also move away from a broker that is not fenced.
+// renewal is a pending heartbeat.
 type renewal struct {
 	number int64
 	sent   int64
-	needed int64 // unknownOffset until the controller has named it
+	needed int64 // the metadata offset that completes it; unknownOffset until the controller has named it
 	fenced bool
 }
 
@@ -46,7 +73,18 @@ func NewTracker(self ids.NodeID, times Times) *Tracker {
 }
 
 // View returns the result of all events so far.
-func (t *Tracker) View() *View { return new(t.view) }
+func (t *Tracker) View() *View {
+	t.checkNumbers()
+	return new(t.view)
+}
+
+func (t *Tracker) checkNumbers() {
+	v, n := &t.view, len(t.pending)
+	pendingFit := n == 0 || v.caughtUp < t.pending[0].number && t.pending[n-1].number == t.answered
+	noneIsAhead := v.caughtUp <= t.answered && t.askedFor <= t.answered && v.offers.latest <= t.answered+1
+	invariant.Check(pendingFit && noneIsAhead, "heartbeats: answered %d, caught up %d, asked for %d, offer %d, pending %v",
+		t.answered, v.caughtUp, t.askedFor, v.offers.latest, t.pending)
+}
 
 // Response describes a heartbeat that the controller has accepted.
 type Response struct {
@@ -80,7 +118,8 @@ func (t *Tracker) HeartbeatAnswered(resp Response, now int64) (mustAsk bool) {
 	case v.HasLease(now): // so the broker was not fenced since the previous heartbeat
 		v.until = max(v.until, min(r.sent+v.Lease, v.confirmed+v.MetadataLag))
 	}
-	if r.needed < 0 && !(t.mayNotAsk && v.HasLease(now)) {
+	// If the controller neither names the offset nor may be asked for it, the heartbeat is complete at once.
+	if skipsRequest := t.mayNotAsk && v.HasLease(now); r.needed < 0 && !skipsRequest {
 		r.needed = unknownOffset
 		mustAsk = t.askedFor == 0
 	}
@@ -99,13 +138,15 @@ func (t *Tracker) MetadataApplied(last ids.Offset) {
 }
 
 // MetadataEndAnswered takes the high watermark of the metadata log, or 0 if this node may not describe the cluster.
+// In that case, the heartbeats up to askedFor are complete at once.
 func (t *Tracker) MetadataEndAnswered(end ids.Offset, now int64) {
 	t.mayNotAsk = end == 0
 	needed := int64(end) - 1
 	if end != t.end {
 		t.end, t.endSince = end, now
 	} else if now-t.endSince >= t.view.Lease/4 && t.view.HasLease(now) {
-		needed = 0 // the controller writes no NoOp records, so its log may end with a control record, which is never applied
+		// This controller writes no NoOp records, so its log may end with a control record, which is never applied.
+		needed = 0
 	}
 	for i := range t.pending {
 		if r := &t.pending[i]; r.number <= t.askedFor {
@@ -119,7 +160,7 @@ func (t *Tracker) MetadataEndAnswered(end ids.Offset, now int64) {
 // MetadataEndFailed makes the next heartbeat ask again.
 func (t *Tracker) MetadataEndFailed() { t.askedFor = 0 }
 
-// renew lets the heartbeats count whose metadata is applied.
+// renew completes the heartbeats whose metadata is applied, and updates View.behind.
 func (t *Tracker) renew() {
 	v := &t.view
 	done := 0

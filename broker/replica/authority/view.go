@@ -14,9 +14,9 @@ type View struct {
 	Times
 	self  ids.NodeID
 	until int64 // end of the lease
-	// confirmed is the time at which the latest heartbeat was sent that has renewed the lease.
+	// confirmed is the send time of the latest heartbeat that has begun the lease, or is complete and has renewed it.
 	confirmed int64
-	// caughtUp is the number of the latest heartbeat whose metadata is applied.
+	// caughtUp is the number of the latest complete heartbeat; see tracker.go.
 	caughtUp int64
 	// behind is the time for which the controller has gone on answering heartbeats while the metadata of the oldest
 	// pending one was not applied.
@@ -42,8 +42,8 @@ func (v *View) LongestFollowerWait(now int64) int64 { return max(v.until-now-v.S
 // lacksMetadata reports whether the controller answers, but its metadata does not arrive.
 func (v *View) lacksMetadata() bool { return v.behind >= v.Lease/4 }
 
-// hears reports whether the fetches of a broker show that it follows this one. With old metadata they prove nothing: the
-// follower may lead one partition, and fetch others.
+// hears reports whether the fetches of a broker show that it follows this one. They prove nothing while this broker
+// lacks metadata: the follower may have taken over one partition, and still fetch the others.
 func (v *View) hears(f Fetches, now int64) bool {
 	return !v.lacksMetadata() && f.areSteady(now, v.Times)
 }
