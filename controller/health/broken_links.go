@@ -4,29 +4,49 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/gregorbroker/gregor/internal/invariant"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
-// When many links fail, their reports arrive one after another. So heartbeats also name the links that are late but not yet
-// broken, and no broker is blamed if those links need too many ends.
+// Each heartbeat names the brokers to which its sender cannot connect (broken links), and those to which a connection
+// is late (pending links). This detector blames a few brokers that together are an end of every broken link.
 //
-// The number of broken links grows with the square of the brokers. They are therefore examined only after a report, a
-// registration, a broker's presence or a state has changed. The graph identifies a broker by its index in Cluster.members.
+// Invariants, after findBrokenLinks:
+//   - A link counts only if both ends are present, and the report names the current epoch of the other end.
+//   - Either each such broken link is in the blame of exactly one of its ends, or no broker is blamed.
+//   - At most mostImpaired brokers are blamed. cut_racks.go may allow more of one rack, but less than half of all.
+//   - Pending links blame no broker. They only show an outage early: when many links fail, their reports arrive one
+//     after another, and the first ones would single out a broker.
+//   - During an outage, and for a session plus recoveryTime after it, blame impairs no further broker.
+//
+// The number of links grows with the square of the brokers, so three results are cached. Each has a flag, and code
+// that changes an input must clear that flag:
+//
+//	flag                   result          inputs
+//	reportedLinks.current  its field `to`  that part of the member's report; the registrations
+//	links.current          blame, outage   both parts of all reports; the registrations; presence; states
+//	unreachableIsCurrent   unreachable     the broken links of all reports; the registrations; states
+//
+// takeLinks does that for reports, updateMembers for registrations, findBrokenLinks for presence, and setState for
+// states. Clearing a flag needlessly costs only time. The model in model_test.go caches nothing.
+//
+// There are no locks and no writes. Cluster keeps the maps of a report, so the caller must not change them.
 
 // brokenLinks is what the reports say about the links of one member.
 type brokenLinks struct {
-	// present is false for a broker that is or was absent. That explains its links, and reports about it may be outdated.
+	// present is false while the broker is not active, stalls or is overdue, and for a session after a heartbeat that
+	// was late or found it fenced. Its absence explains its links, and reports about it may be outdated.
 	present         bool
 	broken, pending reportedLinks
 	blame           *extensions.Impairment // the broken links that this broker explains, or nil
-	unreachable     bool                   // a broker that is not impaired cannot connect to this one
+	unreachable     bool                   // an active broker that is not impaired cannot connect to this one
 }
 
 // takeLinks compares a member's next report with its former one.
 func (c *Cluster) takeLinks(m *member, next *extensions.HealthReport) {
 	if m.broken.update(m.report.Unreachable, next.Unreachable) {
-		c.links = linkFindings{}
+		c.links.invalidate()
 	}
 	if m.pending.update(m.report.Pending, next.Pending) {
 		c.links.current = false
@@ -38,7 +58,8 @@ func (c *Cluster) findBrokenLinks(now int64) {
 	for _, m := range c.members {
 		present := m.active && !m.stalls && !m.overdue(now) && now-m.absentAt > m.sessionMs
 		if present != m.present {
-			m.present, c.links.current = present, false
+			m.present = present
+			c.links.current = false
 		}
 	}
 	if !c.links.current {
@@ -50,28 +71,31 @@ func (c *Cluster) findBrokenLinks(now int64) {
 	for _, m := range c.members {
 		mayRecover := m.state != impaired && c.outageAt > 0 && now-c.outageAt <= m.sessionMs+recoveryTime
 		m.lacksLinks = m.blame != nil && !mayRecover
-		if m.lacksLinks && m.reached { // it is no relapse if the name of a restarted broker is outdated
+		// The DNS name of a restarted broker may still lead to its old address, which must not cost it a probation.
+		if m.lacksLinks && m.reached {
 			m.renew(now)
 		}
 	}
 }
 
-// linkFindings is the result of examineLinks.
+// linkFindings holds the cached results that concern all members.
 type linkFindings struct {
-	current bool // none of the inputs has changed
-	// outage is set if the broken and the late links single out no few brokers.
+	// outage is set if a link is broken, and too many brokers have broken or pending links to blame any of them.
 	outage bool
-	// unreachableIsCurrent is like current, for member.unreachable.
-	unreachableIsCurrent bool
+
+	current, unreachableIsCurrent bool
 }
 
-// reportedLinks caches the members that one part of a report names, in ascending order.
+// invalidate clears both flags.
+func (f *linkFindings) invalidate() { f.current, f.unreachableIsCurrent = false, false }
+
+// reportedLinks caches the indexes of the members that one part of a report names, in ascending order.
 type reportedLinks struct {
 	current bool
 	to      []int
 }
 
-// update is called with the part of the former and of the new report.
+// update takes that part of the former and of the new report, and reports whether they differ.
 func (r *reportedLinks) update(before, after map[ids.NodeID]int64) (changed bool) {
 	changed = !maps.Equal(before, after)
 	r.current = r.current && !changed
@@ -111,7 +135,6 @@ func (c *Cluster) examineLinks() {
 	if ends != nil {
 		g.blame(ends)
 	}
-	// When all links fail, their reports arrive one after another. The first ones would single out a broker.
 	for _, m := range c.members {
 		if m.present {
 			g.add(m.index, c.resolve(m, &m.pending, m.report.Pending))
@@ -141,7 +164,7 @@ func (c *Cluster) markUnreachable() {
 	}
 }
 
-// linkGraph contains the directions in which the links between members are broken.
+// linkGraph is the directed graph of the failing links. It identifies a member by its index in Cluster.members.
 type linkGraph struct {
 	members []*member
 	out, in [][]int
@@ -173,9 +196,9 @@ func (g *linkGraph) link(from, to int) {
 	g.links++
 }
 
-// coverGreedily is like cover, and always takes the member with the most links. The other brokers reach each other,
-// which coordinators and leaders need. Of two equal ends it takes the one that is already impaired, so that the choice
-// is stable.
+// coverGreedily is like cover, and always takes the member with the most uncovered links. The remaining brokers reach
+// each other, which coordinators and leaders need. A tie goes to an impaired member, so that the choice is stable, then
+// to the one with more incoming links, and then to the higher id.
 func (g *linkGraph) coverGreedily(limit int) (ends []int) {
 	all, incoming := make([]int, len(g.members)), make([]int, len(g.members)) // links that are not covered yet
 	for i := range all {
@@ -197,6 +220,7 @@ func (g *linkGraph) coverGreedily(limit int) (ends []int) {
 				worst = i
 			}
 		}
+		invariant.Check(all[worst] > 0, "links are left to cover, but no member has one")
 		ends = append(ends, worst)
 		left -= all[worst]
 		all[worst] = 0

@@ -23,7 +23,7 @@ type Cluster struct {
 
 	links    linkFindings
 	graph    linkGraph
-	outageAt int64 // when so many links last failed that they singled out no broker, in ms
+	outageAt int64 // the latest time at which links.outage was set, in ms
 }
 
 // member is one process of a broker. Each heartbeat compares the times of all members with the clock, so that needs no
@@ -64,7 +64,8 @@ func (c *Cluster) updateMembers(brokers *image.Cluster) {
 		return
 	}
 	former := c.byID
-	c.membersOf, c.members, c.links = brokers, nil, linkFindings{}
+	c.membersOf, c.members = brokers, nil
+	c.links.invalidate()
 	c.byID = make(map[ids.NodeID]*member, brokers.Brokers())
 	brokers.EachBroker(func(b *image.Broker) bool {
 		m := former[b.ID]
@@ -106,7 +107,7 @@ func (c *Cluster) Observe(brokers *image.Cluster, id ids.NodeID, epoch int64, re
 		own.slow = report.Slow
 		own.renewSlowness(c.Policy, now)
 		if c.Policy == AvoidSlow {
-			own.state = impaired
+			c.setState(own, impaired)
 		}
 	}
 	c.findStall(own, now)
@@ -140,17 +141,22 @@ func (c *Cluster) stepAll(now int64) (warnings []string) {
 	lacksProbes := func(m *member) bool { return m.active && m.report.Probes == nil }
 	isMixed := slices.ContainsFunc(c.members, lacksProbes)
 	for _, m := range c.members {
-		before := m.state
-		m.step(c.Policy, isMixed, now)
-		if m.state == before {
+		next := m.step(c.Policy, isMixed, now)
+		if next == m.state {
 			continue
 		}
-		c.links = linkFindings{}
+		c.setState(m, next)
 		if hasSymptom := m.stalls || m.slow.IsSlow(); hasSymptom && m.state != onProbation {
 			warnings = append(warnings, m.warning(c.Policy))
 		}
 	}
 	return warnings
+}
+
+// setState is the only function that changes the state of a member, on which the cached findings about links depend.
+func (c *Cluster) setState(m *member, s state) {
+	m.state = s
+	c.links.invalidate()
 }
 
 // reportedBecause says for each policy why a reported broker keeps its leaderships.
@@ -163,7 +169,7 @@ var reportedBecause = map[Policy]string{
 func (m *member) warning(p Policy) string {
 	effect, i := "is impaired", m.impairment(p)
 	if m.state == reported {
-		effect = fmt.Sprintf("needs attention (nothing moves %s)", reportedBecause[p])
+		effect = fmt.Sprintf("needs attention (it keeps its leaderships %s)", reportedBecause[p])
 		i.Slow = m.slow
 	}
 	problem := i.Problem()
@@ -185,7 +191,7 @@ func (m *member) impairment(p Policy) extensions.Impairment {
 	return i
 }
 
-// listImpaired keeps an equal list, because that may be encoded already.
+// listImpaired updates c.impaired. It keeps a list that has not changed, because that list may be encoded already.
 func (c *Cluster) listImpaired() {
 	if c.isListCurrent() {
 		return

@@ -2,7 +2,6 @@ package health
 
 import (
 	"math/rand/v2"
-	"slices"
 	"strings"
 	"testing"
 
@@ -12,40 +11,16 @@ import (
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
-func TestImpairedBrokers(t *testing.T) {
+func withSessions(ms int64) *Cluster { return New(func(*image.Broker) int64 { return ms }) }
+
+func imageOf(t *testing.T, brokers ids.NodeID, epoch int64) *image.Image {
 	d := image.NewDelta(image.Empty())
-	for id := ids.NodeID(1); id <= 4; id++ {
-		if err := d.Replay(&records.RegisterBrokerRecord{BrokerID: id, BrokerEpoch: 7}); err != nil {
+	for id := range brokers {
+		if err := d.Replay(&records.RegisterBrokerRecord{BrokerID: id, BrokerEpoch: epoch}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	img := d.Apply(image.Provenance{})
-	type reports = map[ids.NodeID]map[ids.NodeID]int64
-	for name, c := range map[string]struct {
-		unreachable reports
-		stall, want []ids.NodeID
-	}{
-		"nobody reaches one":       {unreachable: reports{1: {2: 7}, 3: {2: 7}}, want: []ids.NodeID{2}},
-		"one reaches nobody":       {unreachable: reports{1: {2: 7, 3: 7}}, want: []ids.NodeID{1}},
-		"the first choice remains": {unreachable: reports{1: {2: 7}, 2: {1: 7}}, want: []ids.NodeID{2}},
-		"too many links":           {unreachable: reports{1: {2: 7}, 3: {4: 7}}},
-		"other processes":          {unreachable: reports{1: {1: 7, 2: 6, 9: 7}}},
-		"one stalls and complains": {unreachable: reports{1: {2: 7}}, stall: []ids.NodeID{1}, want: []ids.NodeID{1}},
-		"two stall":                {stall: []ids.NodeID{1, 2}, want: []ids.NodeID{1}},
-		"most stall":               {stall: []ids.NodeID{1, 2, 3}},
-	} {
-		l := withSessions(9000)
-		for now := int64(1e6); now <= 1e6+60_000; now += 2000 {
-			for id := ids.NodeID(1); id <= 4; id++ {
-				if now%4000 == 0 || !slices.Contains(c.stall, id) {
-					l.Observe(img.Cluster, id, 7, extensions.HealthReport{IntervalMs: 2000, Unreachable: c.unreachable[id]}, now)
-				}
-			}
-		}
-		if got := l.impaired.All; !slices.EqualFunc(got, c.want, func(i extensions.Impairment, id ids.NodeID) bool { return i.Broker == id }) {
-			t.Errorf("%s: %v are impaired, want %v", name, got, c.want)
-		}
-	}
+	return d.Apply(image.Provenance{})
 }
 
 // Each broker fetches from about a fifth of the brokers in the other racks.

@@ -6,8 +6,8 @@ import (
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
-// connections shows whether the other brokers have connected to a broker since it was unfenced. Its name may still lead
-// to its former address, so it gets no leaderships back before that.
+// connections shows whether the other brokers have connected to a broker since it was unfenced. Its DNS name may still
+// lead to its former address, so it gets no leaderships back before that.
 type connections struct {
 	// unfencedAt is the offset of the decision that has unfenced the broker: 0 if another controller has made it, and MaxInt64 before it.
 	unfencedAt int64

@@ -6,10 +6,10 @@ import (
 	"slices"
 )
 
-// cover returns a few members that are an end of all links, or nil if that needs too many.
+// cover returns members that together are an end of every link, or nil if that needs too many. There must be a link.
 //
 // In a large cluster, each broker uses only some of the links between two racks. When all those links fail, the
-// members with the most links are in both racks, and together they are more than one rack has.
+// members with the most links are in both racks, and together they outnumber the brokers of one rack.
 func (g *linkGraph) cover(limit int) []int {
 	ends := g.coverGreedily(limit)
 	inOtherRack := func(i int) bool { return g.members[i].rack != g.members[ends[0]].rack }

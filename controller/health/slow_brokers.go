@@ -22,7 +22,7 @@ func Slow(all []*extensions.Probes) []extensions.Slowness {
 	return found
 }
 
-// medians has the cluster's median of each probe, in ms. Of two middle values it has the lower one.
+// medians holds the cluster's median of each probe, in ms. Of two middle values, the lower one counts.
 type medians [len(extensions.Probes{})]int64
 
 func mediansOf(all []*extensions.Probes) (m medians) {
@@ -77,7 +77,7 @@ func (c *Cluster) findSlow(now int64) {
 	room := c.mostImpaired()
 	for _, m := range c.members {
 		if m.active && m.beatAt == 0 {
-			return // a new controller lacks a part of the median
+			return // a new controller has not received the probes of all brokers yet
 		}
 		if m.slow.IsSlow() {
 			room--

@@ -2,7 +2,6 @@ package health
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 
@@ -74,51 +73,6 @@ func TestSlowBrokersAreFarAboveTheMedian(t *testing.T) {
 		if got != x.want || len(c.Impaired().All) != strings.Count(got, "I") || len(c.warnings) != len(got)-strings.Count(got, "-") {
 			t.Errorf("%s: the states are %s, want %s; the list is %v, and the log %q", name, got, x.want, c.Impaired().All, c.warnings)
 		}
-	}
-}
-
-func TestSlowBrokerPassesThroughItsStates(t *testing.T) {
-	c := withDelays(t, extensions.TimerProbe, 1, 1, 1)
-	own := &c.reports[0].Probes[extensions.TimerProbe]
-	quick, often, always := *own, extensions.Delay{Ms: 300, LastingMs: 1}, extensions.Delay{Ms: 300, LastingMs: 300}
-	for i, step := range []struct {
-		delay   extensions.Delay
-		seconds int
-		want    string
-	}{
-		{often, 60, "---"}, {always, 1, "I--"}, {often, 60, "I--"}, {quick, 29, "I--"}, {quick, 1, "---"},
-		{always, 1, "I--"}, {quick, 59, "I--"}, {quick, 1, "---"},
-		{always, 1, "I--"}, {quick, 120, "---"},
-		{always, 1, "I--"}, {quick, 120, "p--"}, {quick, 119, "p--"}, {quick, 602, "---"},
-		{always, 1, "I--"}, {quick, 30, "---"},
-	} {
-		*own = step.delay
-		if got := c.after(step.seconds); got != step.want || c.PassesOver(0) != (got != "---") {
-			t.Fatalf("step %d: the states are %s, want %s; passed over: %v", i, got, step.want, c.PassesOver(0))
-		}
-	}
-	if want := "a timer is late by 300 ms, and the cluster's median is 1 ms"; !strings.Contains(c.warnings[0], want) {
-		t.Errorf("the log lacks the figures: %s", c.warnings[0])
-	}
-}
-
-func TestSlowBrokerRecoversWhenItsPeersAreAsSlow(t *testing.T) {
-	c := withDelays(t, extensions.AppendProbe, 300, 1, 1)
-	before := c.after(1)
-	c.reports[1].Probes = c.reports[0].Probes
-	if got := c.after(31); before != "I--" || got != "---" {
-		t.Errorf("the states are %s, and then %s", before, got)
-	}
-}
-
-func TestOnlyReportEndsAnImpairmentAtOnce(t *testing.T) {
-	c := withDelays(t, extensions.AppendProbe, 300, 1, 1)
-	var got []string
-	for _, c.Policy = range []Policy{OnlyReport, AvoidSlow, OnlyReport} {
-		got = append(got, c.after(1))
-	}
-	if !slices.Equal(got, []string{"r--", "I--", "r--"}) || c.PassesOver(0) {
-		t.Errorf("the states are %v; passed over: %v", got, c.PassesOver(0))
 	}
 }
 

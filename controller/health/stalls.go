@@ -72,7 +72,7 @@ func (m *member) flaps(now int64) bool {
 }
 
 // stallsAlone reports whether most other brokers were on time meanwhile. Otherwise this controller may be the slow one, or all
-// links have failed, and those brokers are fenced or yet to be heard.
+// links have failed, and those brokers are fenced or have not sent their next heartbeat yet.
 func (c *Cluster) stallsAlone(m *member, now int64) bool {
 	since := m.late[0].from
 	var others, punctual, stalling int

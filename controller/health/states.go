@@ -81,9 +81,9 @@ func (v *verdict) renew(now int64) {
 	v.evidenceAt = now
 }
 
-// step forgets old evidence, and chooses the next state. The parameter isMixed is set if a broker sends no probes.
+// step forgets old evidence, and returns the next state. The parameter isMixed is set if a broker sends no probes.
 // Such a leader would not limit the lag of a follower that it drops.
-func (v *verdict) step(p Policy, isMixed bool, now int64) {
+func (v *verdict) step(p Policy, isMixed bool, now int64) state {
 	quietFor := now - v.evidenceAt
 	isOutdated := quietFor >= min(v.probation, longestEvidence)
 	if isOutdated {
@@ -97,16 +97,15 @@ func (v *verdict) step(p Policy, isMixed bool, now int64) {
 	hasProbation := v.isAvoided() && quietFor < v.probation
 	switch {
 	case v.lacksLinks, v.stalls && p != OnlyReport, slownessCounts:
-		v.state = impaired
+		return impaired
 	case hasProbation && p == AvoidStalling: // slowness does not shorten the probation after another fault
-		v.state = onProbation
+		return onProbation
 	case v.stalls, v.slow.IsSlow():
-		v.state = reported
+		return reported
 	case hasProbation:
-		v.state = onProbation
-	default:
-		v.state = healthy
+		return onProbation
 	}
+	return healthy
 }
 
 func (v *verdict) isAvoided() bool { return v.state == impaired || v.state == onProbation }

@@ -460,7 +460,7 @@ func TestSlowBrokerActionChangesWithoutARestart(t *testing.T) {
 		c.impairVictim()
 		c.expectNoChange()
 		c.expectImpaired(c.victim, "a write takes 50 ms")
-		if n := c.Logged("nothing moves with"); n != 1 {
+		if n := c.Logged("it keeps its leaderships with"); n != 1 {
 			t.Errorf("%d log lines name the slow broker", n)
 		}
 		for _, step := range []struct {
