@@ -82,7 +82,8 @@ func (t *Tracker) checkNumbers() {
 	v, n := &t.view, len(t.pending)
 	pendingFit := n == 0 || v.caughtUp < t.pending[0].number && t.pending[n-1].number == t.answered
 	noneIsAhead := v.caughtUp <= t.answered && t.askedFor <= t.answered && v.offers.latest <= t.answered+1
-	invariant.Check(pendingFit && noneIsAhead, "heartbeats: answered %d, caught up %d, asked for %d, offer %d, pending %v",
+	invariant.Check(pendingFit && noneIsAhead,
+		"heartbeats: answered %d, caught up %d, asked for %d, offer %d, pending %v",
 		t.answered, v.caughtUp, t.askedFor, v.offers.latest, t.pending)
 }
 
