@@ -1,6 +1,7 @@
 package partlog
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -39,7 +40,8 @@ import (
 //	   snapshots removed, durably.
 //	5. The list shows the segment as complete.    the same, or the final state
 //
-// Step 4 is needed because, without a commit marker, a later abort seems to cover the committed records.
+// Step 4 is needed because, without a commit marker, a later abort seems to cover the committed records. So the hole
+// remains until step 4 has succeeded.
 
 // refillSuffix ends the name of the file that Refill writes. It differs from the cleaner's suffix, because a cleaning
 // of the same segment may be running. Its end makes each start remove the file, also that of Apache Kafka.
@@ -54,7 +56,7 @@ type Source interface {
 }
 
 // Refill replaces a sealed segment by the batches of other replicas. The segment must be committed, so that all
-// replicas have the same history up to its end. After an error the segment is unchanged, unless the log has failed.
+// replicas have the same history up to its end. After an error, a hole remains, and the caller may try again.
 func (l *Log) Refill(base ids.Offset, source Source) error {
 	r, s, err := l.beginRefill(base, source)
 	if err != nil {
@@ -71,8 +73,9 @@ func (l *Log) Refill(base ids.Offset, source Source) error {
 	if err != nil {
 		return errors.Join(l.errf("copy a segment", err), segment.Remove(dir, base, "", deletion.Unfinished))
 	}
-	return l.replace(replacement{base: base, old: []ids.Offset{base}, suffix: refillSuffix,
+	err = l.replace(replacement{base: base, old: []ids.Offset{base}, suffix: refillSuffix,
 		isCurrent: r.isCurrent, isNeedless: r.isNeedless, installed: r.installed})
+	return cmp.Or(err, r.unfinished)
 }
 
 // refill is the state of one call of Refill.
@@ -89,6 +92,7 @@ type refill struct {
 	next        ids.Offset // of the next fetch
 	size        int64      // in bytes
 	otherEpochs bool       // a batch contradicts the leader-epoch history, which a recovery has rebuilt without it
+	unfinished  error      // why step 4 must be repeated
 }
 
 // beginRefill also returns the segment that will be replaced.
@@ -230,20 +234,35 @@ func (r *refill) isNeedless() bool { return r.end <= r.l.start }
 func (r *refill) installed(s *segment.Segment) error {
 	l := r.l
 	l.dir.refills++
-	wasMissing := l.defects.list.Remove(defects.Hole, func(d defects.Defect) bool { return d.Segment == r.base })
+	var hole *defects.Defect
+	if h := l.defects.holeIn(s); h != nil {
+		hole = new(*h)
+		l.defects.list.Remove(defects.Hole, func(d defects.Defect) bool { return d.Segment == r.base })
+	}
 	if r.otherEpochs {
 		l.epochsRebuilt = false
 		l.rebuildEpochsLocked(segment.ErrEpochHistory)
 	}
 	l.markUsed()
 	s.ExpectMarkers()
-	if !wasMissing && !r.partial {
+	if hole == nil && !r.partial {
 		return l.producers.rebuildTxns(segment.ErrNoTxnIndex, s)
 	}
-	if err := r.rebuildFrom(s); err != nil {
+	if err := r.rebuildOrKeep(hole, s); err != nil {
 		return err
 	}
 	return l.producers.load()
+}
+
+// rebuildOrKeep takes step 4. If that fails, it restores the segment's hole, which may be nil. Another hole is no
+// such failure, because its own refill rebuilds all later indexes.
+func (r *refill) rebuildOrKeep(hole *defects.Defect, s *segment.Segment) error {
+	err := r.rebuildFrom(s)
+	if err != nil && hole != nil && !errors.Is(err, ErrMissing) {
+		r.l.defects.list.Put(*hole)
+		r.unfinished = r.l.errf("copy a segment", cmp.Or(r.l.space.asShortage(err), err))
+	}
+	return err
 }
 
 // rebuildFrom rebuilds the transaction indexes from the new segment on, and removes the later snapshots, durably.
@@ -258,12 +277,12 @@ func (r *refill) rebuildFrom(s *segment.Segment) error {
 	return r.l.syncEntries()
 }
 
-// finishRefills repeats rebuildFrom for each segment that the list still shows as a hole, although it is complete.
+// finishRefills repeats step 4 for each segment that the list still shows as a hole, although it is complete.
 // It must run before adoptList, which removes these entries.
 func (o *opening) finishRefills() error {
 	l := o.log
 	for _, e := range o.list.sealed {
-		if o.CleanShutdown || e.size >= 0 || e.next <= l.start {
+		if e.size >= 0 || e.next <= l.start {
 			continue
 		}
 		s, err := l.sealed(e.base)
@@ -273,7 +292,9 @@ func (o *opening) finishRefills() error {
 		l.markInUse() // Tick unloads the segments
 		s.ExpectMarkers()
 		r := refill{l: l, base: e.base, partial: l.startsInside(e.base)}
-		if err := r.rebuildFrom(s); l.rebuildIsFatal(err) {
+		hole := defects.Defect{Kind: defects.Hole, Segment: e.base, From: e.base, To: l.nextBase(s), Size: -e.size,
+			Certain: true, Flushed: e.flags&listedFlushed != 0}
+		if err := r.rebuildOrKeep(&hole, s); l.rebuildIsFatal(err) {
 			return err
 		}
 	}

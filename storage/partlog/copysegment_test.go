@@ -2,8 +2,11 @@ package partlog
 
 import (
 	"errors"
+	"io/fs"
+	"math"
 	"math/rand/v2"
 	"slices"
+	"syscall"
 	"testing"
 
 	"github.com/gregorbroker/gregor/protocol/batch"
@@ -121,5 +124,52 @@ func TestRefillEmptiesATransactionIndex(t *testing.T) {
 			t.Fatal(err)
 		}
 		l = mustOpen(t, o)
+	}
+}
+
+// scarceFS runs out of descriptors after a number of calls of OpenFile.
+type scarceFS struct {
+	vfs.FS
+	left    int
+	refused bool
+}
+
+func (s *scarceFS) OpenFile(name string, flag int) (vfs.File, error) {
+	if s.left == 0 {
+		s.refused = true
+		return nil, &fs.PathError{Op: "open", Path: name, Err: syscall.EMFILE}
+	}
+	s.left--
+	return s.FS.OpenFile(name, flag)
+}
+
+// The shortage ends before the next attempt, or with a clean restart.
+func TestShortageAtEachStepOfARefill(t *testing.T) {
+	for _, restarts := range []bool{false, true} {
+		for opens, refused := 0, true; refused; opens++ {
+			fsys := &scarceFS{FS: vfs.NewMem(), left: math.MaxInt}
+			l, whole, o := withoutCommitMarker(t, fsys)
+			source := otherReplica{t: t, log: whole}
+			fsys.left = opens
+			err := l.Refill(1, source)
+			fsys.left, refused = math.MaxInt, fsys.refused
+			if err == nil && l.Defects().Has(defects.Hole) {
+				t.Fatalf("after %d files: Refill has succeeded, but the hole remains", opens)
+			}
+			if restarts || l.Err() != nil {
+				o.CleanShutdown = l.Close(true) == nil
+				o.RecoveryPoint = l.RecoveryPoint()
+				l = mustOpen(t, o)
+			}
+			if l.Defects().Has(defects.Hole) {
+				if err := l.Refill(1, source); err != nil {
+					t.Fatal(err)
+				}
+			}
+			wantSameBatches(t, l, whole)
+			if got, err := l.AbortedTxns(nil, 0, 5); err != nil || !slices.Equal(got, []AbortedTxn{{1, 2}}) {
+				t.Errorf("after %d files, restart %v: aborted are %v, %v", opens, restarts, got, err)
+			}
+		}
 	}
 }
