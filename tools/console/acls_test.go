@@ -36,7 +36,7 @@ func testACLPages(t *testing.T, c *gregortest.Cluster) {
 		"principal with its type": {"principal", "alice"},
 		"has no operation write":  {"write", "on"},
 		"as an IP address":        {"host", "example.com"},
-		"* is no wildcard":        {"name", "a*", "prefixed", "on"},
+		"* is not a wildcard":     {"name", "a*", "prefixed", "on"},
 		"at least one operation":  {"read", ""},
 		"Write the name":          {"name", ""},
 		"cluster has no name":     {"resource", "CLUSTER"},
@@ -44,7 +44,7 @@ func testACLPages(t *testing.T, c *gregortest.Cluster) {
 		add("Allow", fields...).is(http.StatusBadRequest).has(want)
 	}
 	add("Deny", "principal", "Group:ops").has("Group:ops matches nobody until")
-	add("Allow", "name", "orders*").has("Only the name * alone is a wildcard")
+	add("Allow", "name", "orders*").has("* is a wildcard only on its own")
 	add("Allow", "describe", "on").has("adds 2 entries", principal+" allow read group "+group+" any host").confirm()
 	// These differ from the first entry in one part each, and must outlast its removal.
 	add("Allow", "prefixed", "on").has("groups that begin with " + group).confirm()

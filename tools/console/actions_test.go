@@ -126,7 +126,8 @@ func TestInputsFitTheMemory(t *testing.T) {
 		limit                    int
 	}{
 		{"POST", "/new-topic", form, "more than 64 KB", 64e3}, {"POST", "/jobs/x", form, "more than 64 KB", 64e3}, {"POST", "/topics/t/produce", form, "more than 400 KB", 400e3},
-		{"POST", "/topics/t/produce", multipart, "The form is damaged", 0}, {"GET", "/topics/t/records", multipart, "No records", 0},
+		{"POST", "/topics/t/produce", multipart, "The form is malformed", 0}, {"GET", "/topics/t/records", multipart,
+			"No records", 0},
 	} {
 		body, w := new(endless), httptest.NewRecorder()
 		r := httptest.NewRequest(test.method, "http://localhost"+test.path, io.MultiReader(strings.NewReader("--b\r\nContent-Disposition: form-data; name=value\r\n\r\n"), body))
@@ -142,7 +143,7 @@ func TestInputsFitTheMemory(t *testing.T) {
 	for range 5 {
 		previews = append(previews, b.post("/topics/t/produce", "value", strings.Repeat("x", 390_000)).has("< FILE"))
 	}
-	previews[0].submit().has("no longer kept")
+	previews[0].submit().has("result has expired")
 	previews[1].confirm()
 	writeRecords(t, cl, "t", kgo.SliceRecord(noise(500_000)))
 	b.get("/topics/t/records/0/1/again").has("more than 400 KB")

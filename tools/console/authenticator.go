@@ -162,7 +162,8 @@ func (a *authenticator) askMethods(ctx context.Context) ([]method, error) {
 		return nil, err
 	}
 	if answer.ErrorCode != kerr.UnsupportedSaslMechanism.Code {
-		return nil, fmt.Errorf("%s has no logins: use a listener with SASL", strings.Join(a.anonymous.Brokers, ","))
+		return nil, fmt.Errorf("%s has no authentication: use a listener with SASL",
+			strings.Join(a.anonymous.Brokers, ","))
 	}
 	methods := methodsFor(answer.SupportedMechanisms, usesTLS(a.anonymous))
 	if len(methods) == 0 {

@@ -260,7 +260,8 @@ func (p *page) finish(fields ...string) *page {
 	if !strings.HasPrefix(result.url, "/jobs/") {
 		return result.click("Show the output")
 	}
-	for deadline := time.Now().Add(patience); strings.Contains(result.text(), "It goes on if you leave"); result = p.b.get(result.url) {
+	for deadline := time.Now().Add(patience); strings.Contains(result.text(), "It continues if you "+
+		"leave"); result = p.b.get(result.url) {
 		if time.Sleep(20 * time.Millisecond); time.Now().After(deadline) {
 			p.b.t.Fatalf("the job does not end:\n%s", result.text())
 		}

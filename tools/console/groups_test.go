@@ -150,8 +150,9 @@ func TestGroupsShowTheSameLagToAllWhoMayKnowIt(t *testing.T) {
 	admin.get(groupPath("/group", "absent")).is(http.StatusNotFound).has("There is no group absent")
 
 	watcher := open(t, c.Cluster, "watcher")
-	watcher.await("/groups", "before-start offsets only Empty 0 4 –", "done offsets only Empty 0 0 0 s", "It needs the permission to read the topic")
-	watcher.await(groupPath("/group", markup), "Lag in time – It needs the permission to read the topic")
+	watcher.await("/groups", "before-start offsets only Empty 0 4 –", "done offsets only Empty 0 0 0 s",
+		"This requires permission to read the topic")
+	watcher.await(groupPath("/group", markup), "Lag in time – This requires permission to read the topic")
 	watcher.get(groupPath("/group/reset", "done")).submit("to", "earliest").finish().has("Failed", "GROUP_AUTHORIZATION_FAILED")
 	watcher.get(groupPath("/group/delete", "done")).finish("confirm", "done").has("Failed", "GROUP_AUTHORIZATION_FAILED")
 	c.wantCommitted("done", "orders", 4, 50)
@@ -235,8 +236,8 @@ func TestGroupsOfAllKindsShowTheirMembers(t *testing.T) {
 		lag := b.await(groupPath("/group", name), markup+" 127.0.0.1", "Last rebalance")
 		lag.click(markup).has("Client id and member id", markup, "127.0.0.1 2")
 		lag.click("Rebalances").has("Reason Duration Waited for", " ago ", "member ", " → ")
-		lag.click("Reset offsets").has("has 1 member, so it cannot be reset", markup).lacks("The same in a terminal")
-		lag.click("Delete").has("has 1 member, so it cannot be deleted").lacks("The same in a terminal")
+		lag.click("Reset offsets").has("has 1 member, so it cannot be reset", markup).lacks("Equivalent command")
+		lag.click("Delete").has("has 1 member, so it cannot be deleted").lacks("Equivalent command")
 	}
 	outdated.finish().has("nothing was changed", "it has members")
 	b.get(groupPath("/group", "waits")).has("Not ready: the source topic absent is missing")

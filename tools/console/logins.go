@@ -188,7 +188,7 @@ func (s *logins) endLocked(l *login, reason string) {
 	l.timer.Stop()
 	l.cancel()
 	s.closing.Go(func() {
-		s.log.Info("A login to the console has ended", zap.String("user", l.user.Name), zap.String("reason", reason))
+		s.log.Info("A console session has ended", zap.String("user", l.user.Name), zap.String("reason", reason))
 		l.user.Close()
 	})
 }

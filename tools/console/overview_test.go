@@ -19,7 +19,8 @@ func TestOverviewShowsTheClusterAndItsProblems(t *testing.T) {
 	c := startCluster(t, gregortest.ClusterOptions{Nodes: 3, Topics: []gregortest.Topic{{Name: "orders", Partitions: 3}},
 		NodeProperties: map[int]map[string]string{1: {"broker.rack": markup}, 2: {"broker.rack": "b"}, 3: {"broker.rack": "c"}}})
 	b := open(t, c, "")
-	b.await("/", "No problems found. Checked: 3 brokers and 3 partitions", "Topics 1", "Under-replicated 0", "No record has a timestamp in the last hour",
+	b.await("/", "No problems found. Checked: 3 brokers and 3 partitions", "Topics 1", "Under-replicated 0",
+		"has a timestamp in the last hour",
 		"Broker 1 Running "+c.Addr(1)+" "+markup+" 1 3", "Active controller", "Voter").
 		click("Broker 1").has("State Running", "Leads 1 of 3 replicas", "Log directories", "Leader", "Follower").
 		click("Configuration").has(markup + " server.properties")

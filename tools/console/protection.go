@@ -39,7 +39,7 @@ func (o *Options) refusal(r *http.Request) (status int, text string) {
 	case (site == "cross-site" || site == "same-site") && !followsLink:
 		return http.StatusForbidden, "Other sites may link to the console, but may not load it."
 	case r.Header.Get("Sec-Purpose") != "": // any site can ask for a prefetch, which looks like a click
-		return http.StatusServiceUnavailable, "Pages of the console are not loaded in advance."
+		return http.StatusServiceUnavailable, "The console does not allow prefetching."
 	}
 	return 0, ""
 }
@@ -65,7 +65,8 @@ var hostName = lazyregexp.New(`^[\w.-]+$`)
 func checkHosts(hosts []string) error {
 	for _, host := range hosts {
 		if _, err := netip.ParseAddr(host); err != nil && !hostName.MatchString(host) {
-			return fmt.Errorf("%q is no host name: write it without a scheme, port or wildcard, such as console.example.com", host)
+			return fmt.Errorf("%q is not a host name: write it without a scheme, port or wildcard, "+
+				"such as console.example.com", host)
 		}
 	}
 	return nil

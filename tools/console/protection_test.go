@@ -96,20 +96,26 @@ func TestSettingsOfANode(t *testing.T) {
 		"PLAINTEXT,SSL":                    "uses B",
 		"SASL_SSL,SASL_SSL" + scram:        "uses B",
 		"SASL_PLAINTEXT,PLAINTEXT" + scram: "uses A",
-		"PLAINTEXT,SSL,SASL_SSL ssl.client.auth=required" + scram:                                 "uses C",
-		"PLAINTEXT,SASL_PLAINTEXT" + scram + named + "a":                                          "uses A",
-		"PLAINTEXT,SASL_PLAINTEXT":                                                                "listener B offers only GSSAPI",
-		"PLAINTEXT,SSL ssl.client.auth=required":                                                  "listener B requires a client certificate",
-		"PLAINTEXT,SASL_SSL listener.name.b.ssl.client.auth=required" + scram + named + "B":       "listener B requires a client certificate",
-		"PLAINTEXT" + named + "CONTROLLER":                                                        "advertises no listener CONTROLLER",
-		"PLAINTEXT" + wide:                                                                        "or set gregor.console.allow.anonymous=true",
-		"PLAINTEXT gregor.console.allow.anonymous=true" + wide:                                    "uses A The console has no logins",
+		"PLAINTEXT,SSL,SASL_SSL ssl.client.auth=required" + scram: "uses C",
+		"PLAINTEXT,SASL_PLAINTEXT" + scram + named + "a":          "uses A",
+		"PLAINTEXT,SASL_PLAINTEXT": "listener B offers only " +
+			"GSSAPI",
+		"PLAINTEXT,SSL ssl.client.auth=required": "listener B requires a " +
+			"client certificate",
+		"PLAINTEXT,SASL_SSL listener.name.b.ssl.client.auth=required" + scram + named + "B": "listener B requires a " +
+			"client certificate",
+		"PLAINTEXT" + named + "CONTROLLER": "advertises no listener " +
+			"CONTROLLER",
+		"PLAINTEXT" + wide: "or set " +
+			"gregor.console.allow.anonymous=true",
+		"PLAINTEXT gregor.console.allow.anonymous=true" + wide: "uses A The " +
+			"console has no authentication",
 		"PLAINTEXT gregor.console.allow.anonymous=true gregor.require.authentication=true" + wide: "gregor.require.authentication is true",
-		"SASL_PLAINTEXT" + scram + wide:                                                           "uses A The console has logins but no TLS",
-		"PLAINTEXT gregor.console.listener=https://localhost:9080":                                "ssl.keystore.location is not set",
-		"PLAINTEXT gregor.console.allowed.hosts=a.example:443":                                    "is no host name",
-		"PLAINTEXT gregor.http.listener=:9080":                                                    "also the port of gregor.http.listener",
-		"PLAINTEXT listeners=A://localhost:9080":                                                  "also the port of A://localhost:9080",
+		"SASL_PLAINTEXT" + scram + wide:                            "uses A The console has logins but no TLS",
+		"PLAINTEXT gregor.console.listener=https://localhost:9080": "ssl.keystore.location is not set",
+		"PLAINTEXT gregor.console.allowed.hosts=a.example:443":     "is not a host name",
+		"PLAINTEXT gregor.http.listener=:9080":                     "also the port of gregor.http.listener",
+		"PLAINTEXT listeners=A://localhost:9080":                   "also the port of A://localhost:9080",
 	} {
 		words := strings.Fields(given)
 		props := map[string]string{"gregor.console.listener": "localhost:9080", "inter.broker.listener.name": "A", "listener.security.protocol.map": "A:PLAINTEXT"}

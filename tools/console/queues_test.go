@@ -42,7 +42,7 @@ func TestQueueIsCreatedWatchedAndRedriven(t *testing.T) {
 	for problem, fields := range map[string][]string{
 		"at least one topic":       {"queue", "q", "topics", " , "},
 		"there is no topic absent": {"queue", "q", "topics", "absent"},
-		"is no duration":           {"queue", "q", "topics", "mails", "retry-delay", markup},
+		"is not a duration":        {"queue", "q", "topics", "mails", "retry-delay", markup},
 		"must begin with":          {"queue", "q", "topics", "mails", "dead-letter-topic", "letters"},
 	} {
 		form.submit(fields...).is(http.StatusBadRequest).has(problem)
@@ -69,8 +69,8 @@ func TestQueueIsCreatedWatchedAndRedriven(t *testing.T) {
 	b.await("/topics/mails/groups", markup+" queue Stable 1 2 6 d").click(markup).has("Backlog 2")
 	b.get("/groups").has("No groups yet")
 	queue.click("Members").has(markup, "127.0.0.1 1")
-	queue.click("Reset").has("has 1 member, so it cannot be reset").lacks("The same in a terminal")
-	queue.click("Delete").has("has 1 member, so it cannot be deleted").lacks("The same in a terminal")
+	queue.click("Reset").has("has 1 member, so it cannot be reset").lacks("Equivalent command")
+	queue.click("Delete").has("has 1 member, so it cannot be deleted").lacks("Equivalent command")
 
 	// Without members only the coordinator has a start offset, which may be that of a finished record.
 	form.submit("queue", "stopped", "topics", "mails", "from", "earliest").confirm()
@@ -96,7 +96,7 @@ func TestQueueIsCreatedWatchedAndRedriven(t *testing.T) {
 	redrive.submit("cause", "rejected").has("2 letters of dlq.mails")
 	redrive.submit("key", "w").has("mails 0 1 0 0 0").confirm()
 	redrive.submit().has("mails 0 1 1 0 0").confirm()
-	redrive.submit().has("has no letter to send").lacks("The same in a terminal")
+	redrive.submit().has("has no letter to send").lacks("Equivalent command")
 	reader := c.client(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"mails": {0: kgo.NewOffset().At(5)}}), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	var sent []string
 	for len(sent) < 2 {

@@ -24,7 +24,7 @@ func testQuotaPages(t *testing.T, c *gregortest.Cluster) {
 	}
 	form := b.get("/quotas").has("No quotas").click("Set quotas")
 	for want, fields := range map[string][]string{
-		"Say whom":               {quota.ProducerRate, "1MB"},
+		"the quota applies to":   {quota.ProducerRate, "1MB"},
 		"Either name the user":   {"user", "a", "default-user", "on"},
 		"at least one limit":     {"user", "a"},
 		"Produce: write a value": {"user", "a", quota.ProducerRate, "-1"},

@@ -325,7 +325,7 @@ func testProduceRecord(t *testing.T, c *gregortest.Cluster, _ *kgo.Client) {
 	form.submit("headers", "a=1\r\nb").is(http.StatusBadRequest).has("line 2")
 	form.submit("null", "on", "value", "x").is(http.StatusBadRequest)
 	form.submit("value", "\xff").is(http.StatusBadRequest)
-	form.submit("partition", "11").has("from 0 to 10").lacks("The same in a terminal")
+	form.submit("partition", "11").has("from 0 to 10").lacks("Equivalent command")
 	preview := form.submit("key", markup, "value", " a\r\n"+markup, "partition", "010", "headers", "h=1=2\r\n\r\nh=\r\n").has("| gregor produce typed --input json --partition 10")
 	b.records("/topics/typed/records").has("No records")
 	preview.confirm()

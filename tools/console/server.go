@@ -85,7 +85,8 @@ func (s *Server) Warnings() []string {
 	switch {
 	case s.isLocal():
 	case !s.options.Logins:
-		return []string{"The console has no logins: everybody who can reach " + s.address + " can use the cluster through it"}
+		return []string{"The console has no authentication: " +
+			"anyone who can reach " + s.address + " can use the cluster through it"}
 	case s.tls == nil:
 		return []string{"The console has logins but no TLS, so passwords and cookies cross the network in clear text: give it a certificate, or put a proxy with TLS in front of it"}
 	}
@@ -180,7 +181,7 @@ func (r *renewal) run(maxAge time.Duration) {
 	failure := ""
 	if err := r.read(); err != nil {
 		if failure = err.Error(); failure != r.failure {
-			r.log.Error("The console cannot use the new certificates; the present ones remain in use", zap.Error(err))
+			r.log.Error("The console cannot use the new certificates; the current ones remain in use", zap.Error(err))
 		}
 	}
 	r.mu.Lock()

@@ -73,7 +73,7 @@ func TestTopicsAreCreatedChangedAndDeleted(t *testing.T) {
 func TestDeletedTopicReturns(t *testing.T) {
 	t.Parallel()
 	b := open(t, startCluster(t, gregortest.ClusterOptions{Topics: []gregortest.Topic{{Name: "orders"}}}), "")
-	b.get("/topics").click("Recently deleted").has("No deleted topic can return")
+	b.get("/topics").click("Recently deleted").has("No deleted topics to recover")
 	b.await("/topics/orders/delete", "On disk").confirm("confirm", "orders")
 	b.await("/deleted-topics", "orders").click("Undelete").submit("as", "again").has("returns as again").confirm()
 	b.await("/topics", "again")

@@ -73,10 +73,10 @@ func typedRule(r *web.Request, verb string) (rule, error) {
 	case u.Name == "":
 		return u, web.Invalid("Write the name of the %s, or * for all %s.", t.one, t.all)
 	case u.Pattern == "PREFIXED" && strings.HasSuffix(u.Name, "*"):
-		return u, web.Invalid("In a prefix, * is no wildcard. Write only the beginning of the names.")
+		return u, web.Invalid("In a prefix, * is not a wildcard. Write only the beginning of the names.")
 	}
 	if u.Host != "*" && notAddress != nil && notNetwork != nil {
-		return u, web.Invalid("Write the host as an IP address, or leave it empty. Brokers do not compare the names of hosts.")
+		return u, web.Invalid("Write the host as an IP address, or leave it empty. Brokers do not match host names.")
 	}
 	if len(u.operations) == 0 {
 		return u, web.Invalid("Choose at least one operation.")
@@ -118,7 +118,8 @@ func addACLs(verb, button string) web.Action {
 
 func explainACLs(r *web.Request, err error) error {
 	if errors.Is(err, kerr.SecurityDisabled) {
-		return web.Invalid("The cluster has no authorizer, so it stores no ACLs. The page ACLs says how to turn it on.")
+		return web.Invalid("The cluster has no authorizer, so it stores no ACLs. " +
+			"The ACLs page explains how to enable one.")
 	}
 	return web.Explained(r, "acl list", err)
 }
@@ -128,7 +129,7 @@ func namedRule(r *web.Request) (u rule, err error) {
 	u.Entry = acl.Entry{Permission: r.Param("permission"), Principal: r.Param("principal"), Resource: r.Param("resource"), Name: r.Param("name"),
 		Pattern: r.Param("pattern"), Host: r.Param("host")}
 	if !u.isNameable() {
-		return u, web.Invalid("The address does not name an entry. Choose one in the list of ACLs.")
+		return u, web.Invalid("The URL does not name an entry. Choose one in the list of ACLs.")
 	}
 	if u.operations, err = u.stored(r.Context(), r.Client); err == nil && len(u.operations) == 0 {
 		return u, web.NotFound("These entries no longer exist.")

@@ -50,7 +50,7 @@ func noAuthorizer() templ.Component {
 					}()
 				}
 				ctx = templ.InitializeContext(ctx)
-				templ_7745c5c3_Err = templruntime.WriteString(templ_7745c5c3_Buffer, 1, "<p>Every client may do everything. To use ACLs, add these properties to all nodes, and restart them. The super users must include the principal with which the nodes connect to each other.</p><div class=\"command\"><code>")
+				templ_7745c5c3_Err = templruntime.WriteString(templ_7745c5c3_Buffer, 1, "<p>Every client has full access. To use ACLs, add these properties to all nodes, and restart them. The super users must include the principal with which the nodes connect to each other.</p><div class=\"command\"><code>")
 				if templ_7745c5c3_Err != nil {
 					return templ_7745c5c3_Err
 				}
@@ -793,7 +793,7 @@ func addPreview(r *web.Request, u rule, ineffective string) templ.Component {
 					}()
 				}
 				ctx = templ.InitializeContext(ctx)
-				templ_7745c5c3_Err = templruntime.WriteString(templ_7745c5c3_Buffer, 45, "Only the name * alone is a wildcard. For all names with the same beginning, apply the entry to that beginning, without *.")
+				templ_7745c5c3_Err = templruntime.WriteString(templ_7745c5c3_Buffer, 45, "* is a wildcard only on its own. To match names by prefix, enter the prefix without *.")
 				if templ_7745c5c3_Err != nil {
 					return templ_7745c5c3_Err
 				}
@@ -805,7 +805,7 @@ func addPreview(r *web.Request, u rule, ineffective string) templ.Component {
 			}
 		}
 		if u.Permission == "DENY" {
-			templ_7745c5c3_Err = templruntime.WriteString(templ_7745c5c3_Buffer, 46, "<p>An entry that denies wins over all entries that allow.</p>")
+			templ_7745c5c3_Err = templruntime.WriteString(templ_7745c5c3_Buffer, 46, "<p>A deny entry overrides all allow entries.</p>")
 			if templ_7745c5c3_Err != nil {
 				return templ_7745c5c3_Err
 			}

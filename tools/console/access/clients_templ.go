@@ -140,7 +140,7 @@ func clientsPage(r *web.Request, q top.Query, rows []top.Row, paging web.Paging,
 			return templ_7745c5c3_Err
 		}
 		if !q.HasTopics() {
-			templ_7745c5c3_Err = templruntime.WriteString(templ_7745c5c3_Buffer, 4, "Time is in percent of one thread. Throttled is 100% for each connection that always pauses. Connects and Producers count new ones.")
+			templ_7745c5c3_Err = templruntime.WriteString(templ_7745c5c3_Buffer, 4, "Time is in percent of one thread. Throttled adds 100% for each connection that is always paused. Connects and Producers count only new ones.")
 			if templ_7745c5c3_Err != nil {
 				return templ_7745c5c3_Err
 			}

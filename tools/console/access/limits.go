@@ -111,7 +111,7 @@ func entityOf(value func(name string) string) (quota.Entity, error) {
 		}
 	}
 	if len(e) == 0 {
-		return nil, web.Invalid("Say whom the quota limits: write a name, or choose a default.")
+		return nil, web.Invalid("Enter the name that the quota applies to, or choose a default.")
 	}
 	if _, ok := e["ip"]; ok && len(e) > 1 {
 		return nil, web.Invalid("A quota for an address cannot name a user or a client id.")

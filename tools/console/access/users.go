@@ -46,7 +46,7 @@ func iterationsText(n int32) string {
 func namedUser(r *web.Request) (user.User, error) {
 	name := r.Param("user")
 	if name == "" {
-		return user.User{}, web.Invalid("The address lacks a user. Choose one in the list of users.")
+		return user.User{}, web.Invalid("The URL does not name a user. Choose one in the list of users.")
 	}
 	found, err := user.Describe(r.Context(), r.Client, name)
 	if errors.Is(err, user.ErrNoUser) {

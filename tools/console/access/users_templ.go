@@ -467,7 +467,7 @@ func passwordFields(r *web.Request) templ.Component {
 		if templ_7745c5c3_Err != nil {
 			return templ_7745c5c3_Err
 		}
-		templ_7745c5c3_Err = web.Input(r, "password", web.Field{Name: "password", Label: "Password", Required: true, Help: "Blanks belong to the password, also at its ends."}).Render(ctx, templ_7745c5c3_Buffer)
+		templ_7745c5c3_Err = web.Input(r, "password", web.Field{Name: "password", Label: "Password", Required: true, Help: "Spaces are part of the password, including leading and trailing ones."}).Render(ctx, templ_7745c5c3_Buffer)
 		if templ_7745c5c3_Err != nil {
 			return templ_7745c5c3_Err
 		}

@@ -473,7 +473,7 @@ func resetPreview(changes []offsetChange, consequence string) templ.Component {
 		if templ_7745c5c3_Err != nil {
 			return templ_7745c5c3_Err
 		}
-		templ_7745c5c3_Err = templruntime.WriteString(templ_7745c5c3_Buffer, 28, "<p class=\"muted\">Exactly these offsets are set, also if more records arrive before you confirm. ")
+		templ_7745c5c3_Err = templruntime.WriteString(templ_7745c5c3_Buffer, 28, "<p class=\"muted\">Exactly these offsets are set, even if more records arrive before you confirm. ")
 		if templ_7745c5c3_Err != nil {
 			return templ_7745c5c3_Err
 		}
@@ -871,7 +871,7 @@ func creationFields(r *web.Request) templ.Component {
 		if templ_7745c5c3_Err != nil {
 			return templ_7745c5c3_Err
 		}
-		templ_7745c5c3_Err = web.Input(r, "number", web.Field{Name: "delivery-limit", Label: "Delivery limit", Placeholder: "Broker's default", Help: "Then a record is given up."}).Render(ctx, templ_7745c5c3_Buffer)
+		templ_7745c5c3_Err = web.Input(r, "number", web.Field{Name: "delivery-limit", Label: "Delivery limit", Placeholder: "Broker's default", Help: "Attempts before a record is given up."}).Render(ctx, templ_7745c5c3_Buffer)
 		if templ_7745c5c3_Err != nil {
 			return templ_7745c5c3_Err
 		}
@@ -1109,7 +1109,7 @@ func redriveFields(r *web.Request, topics []string) templ.Component {
 		if templ_7745c5c3_Err != nil {
 			return templ_7745c5c3_Err
 		}
-		templ_7745c5c3_Err = web.Input(r, "number", web.Field{Name: "count", Label: "At most", Placeholder: "All", Help: "Try a repair with a few letters first."}).Render(ctx, templ_7745c5c3_Buffer)
+		templ_7745c5c3_Err = web.Input(r, "number", web.Field{Name: "count", Label: "At most", Placeholder: "All", Help: "Test your fix with a few dead letters first."}).Render(ctx, templ_7745c5c3_Buffer)
 		if templ_7745c5c3_Err != nil {
 			return templ_7745c5c3_Err
 		}

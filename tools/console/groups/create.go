@@ -26,7 +26,8 @@ func creationCommand(r *web.Request) (web.Command, error) {
 	}
 	for _, flag := range []string{"lock-duration", "job-timeout", "retry-delay"} {
 		if _, err := human.ParseDuration(r.Field(flag)); err != nil && r.Field(flag) != "" {
-			return c, web.Invalid("%s is no duration. Write a number with its unit, such as 30s or 5m.", r.Field(flag))
+			return c, web.Invalid("%s is not a duration. Write a number with its unit, such as 30s or 5m.",
+				r.Field(flag))
 		}
 	}
 	c, ok := c.Number("delivery-limit", r.Field("delivery-limit"))

@@ -44,7 +44,7 @@ func countLetters(r *web.Request, queues ...string) (map[string]deadLetters, err
 		switch err := topics.Err(d.topic); {
 		case d.topic == "":
 		case web.IsDenied(err):
-			d.note = "It needs the permission to describe " + d.topic
+			d.note = "This requires permission to describe " + d.topic
 		case errors.Is(err, kerr.UnknownTopicOrPartition):
 			d.note = "The topic " + d.topic + " does not exist"
 		case err == nil:
@@ -73,7 +73,7 @@ func findLetterTopics(r *web.Request, queues []string) (map[string]deadLetters, 
 	for _, resource := range resources {
 		d := deadLetters{count: -1, note: "The queue has no dead-letter topic"}
 		if err := kerr.ErrorForCode(resource.ErrorCode); web.IsDenied(err) {
-			d.note = "It needs the permission to describe the queue's configuration"
+			d.note = "This requires permission to describe the queue's configuration"
 		} else if err != nil {
 			d.note = err.Error()
 		}

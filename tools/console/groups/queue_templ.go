@@ -609,7 +609,7 @@ func backlogTab(r *web.Request, q describedQueue, l *lag, letters deadLetters, p
 				if templ_7745c5c3_Err != nil {
 					return templ_7745c5c3_Err
 				}
-				templ_7745c5c3_Err = web.Stat("Dead letters", web.Number(letters.count), cmp.Or(letters.note, "In their topic, also if they were sent back")).Render(ctx, templ_7745c5c3_Buffer)
+				templ_7745c5c3_Err = web.Stat("Dead letters", web.Number(letters.count), cmp.Or(letters.note, "In the dead-letter topic, including redriven ones")).Render(ctx, templ_7745c5c3_Buffer)
 				if templ_7745c5c3_Err != nil {
 					return templ_7745c5c3_Err
 				}

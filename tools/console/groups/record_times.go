@@ -21,7 +21,7 @@ const timesTimeout = 3 * time.Second
 
 // The reasons why a timestamp is not known.
 const (
-	mayNotRead  = "It needs the permission to read the topic."
+	mayNotRead  = "This requires permission to read the topic."
 	notAnswered = "A partition's leader has not answered."
 	notReached  = "Too many partitions lag to read all their times at once."
 	noTimestamp = "A record has no timestamp."

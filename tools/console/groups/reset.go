@@ -91,7 +91,7 @@ func resetChoices(withShift bool) []web.Option {
 	choices := []web.Option{{Value: "earliest", Text: "The earliest record"}, {Value: "latest", Text: "The end"},
 		{Value: "time", Text: "A time"}, {Value: "offset", Text: "An offset"}}
 	if withShift {
-		choices = append(choices, web.Option{Value: "shift", Text: "The present offset plus a number"})
+		choices = append(choices, web.Option{Value: "shift", Text: "The current offset plus a number"})
 	}
 	return choices
 }

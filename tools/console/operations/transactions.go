@@ -104,7 +104,8 @@ func mostHeld(t txn.Transaction) []txn.Partition {
 
 func abortForm(r *web.Request) (web.View, error) {
 	if r.Param("id") == "" {
-		return web.View{}, web.Invalid("The address lacks a transactional id. Choose one in the list of transactions.")
+		return web.View{},
+			web.Invalid("The URL does not name a transactional id. Choose one in the list of transactions.")
 	}
 	return web.View{Title: "Abort the transaction of " + r.Param("id"), Parents: []web.Link{web.Transactions}}, nil
 }
@@ -129,7 +130,7 @@ func planAbort(r *web.Request) (web.Plan, error) {
 func producerOf(r *web.Request) (int64, error) {
 	id, err := strconv.ParseInt(r.Param("producer"), 10, 64)
 	if err != nil || id < 0 {
-		return 0, web.Invalid("The address lacks the id of a producer. Choose one in the list of hanging transactions.")
+		return 0, web.Invalid("The URL does not name a producer id. Choose one in the list of hanging transactions.")
 	}
 	return id, nil
 }

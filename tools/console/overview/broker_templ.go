@@ -117,7 +117,7 @@ func brokerDetails(r *web.Request, b broker, rows []replica, paging web.Paging, 
 				return templ_7745c5c3_Err
 			}
 			if slices.ContainsFunc(b.dirs, func(d logdir.Dir) bool { return d.Cordoned }) {
-				templ_7745c5c3_Err = templruntime.WriteString(templ_7745c5c3_Buffer, 2, "<p class=\"muted\">A cordoned directory gets no new partitions. This command ends that:</p>")
+				templ_7745c5c3_Err = templruntime.WriteString(templ_7745c5c3_Buffer, 2, "<p class=\"muted\">A cordoned directory gets no new partitions. This command uncordons it:</p>")
 				if templ_7745c5c3_Err != nil {
 					return templ_7745c5c3_Err
 				}

@@ -986,7 +986,7 @@ func quorumTable(s *quorum.State, report *doctor.Report) templ.Component {
 				}()
 			}
 			ctx = templ.InitializeContext(ctx)
-			templ_7745c5c3_Err = templruntime.WriteString(templ_7745c5c3_Buffer, 55, "<thead><tr><th>Node</th><th>Role</th><th>Address</th><th class=\"number\">End offset</th><th class=\"number\">Lag</th><th class=\"number\">Since its last fetch</th></tr></thead> <tbody>")
+			templ_7745c5c3_Err = templruntime.WriteString(templ_7745c5c3_Buffer, 55, "<thead><tr><th>Node</th><th>Role</th><th>Address</th><th class=\"number\">End offset</th><th class=\"number\">Lag</th><th class=\"number\">Since last fetch</th></tr></thead> <tbody>")
 			if templ_7745c5c3_Err != nil {
 				return templ_7745c5c3_Err
 			}

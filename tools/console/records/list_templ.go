@@ -1349,7 +1349,7 @@ func searched(r *web.Request, res result, done bool) templ.Component {
 						}()
 					}
 					ctx = templ.InitializeContext(ctx)
-					templ_7745c5c3_Err = templruntime.WriteString(templ_7745c5c3_Buffer, 94, "<p>Text is found in any case, and <code>AND</code> joins several. A JSON path looks like <code>$.items[*].id == \"a\"</code>, and compares a number only with numbers.</p>")
+					templ_7745c5c3_Err = templruntime.WriteString(templ_7745c5c3_Buffer, 94, "<p>Text search ignores case, and <code>AND</code> combines terms. A JSON path looks like <code>$.items[*].id == \"a\"</code>, and compares a number only with numbers.</p>")
 					if templ_7745c5c3_Err != nil {
 						return templ_7745c5c3_Err
 					}

@@ -58,7 +58,7 @@ func (n *newRecord) encodable(r *web.Request, command *web.Command, flag string,
 		return nil, err
 	}
 	if _, err := encoder.Encode([]byte(*text), message); err != nil {
-		return nil, web.Invalid("This does not fit %v.", err)
+		return nil, web.Invalid("This does not match %v.", err)
 	}
 	n.schemas = append(n.schemas, schema.Version{Subject: subject, Version: encoder.Version.Version})
 	*command = command.Flag(flag, subject).Flag(flag+"-version", web.ID(encoder.Version.Version)).Flag(flag+"-message", message)

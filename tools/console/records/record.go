@@ -44,7 +44,7 @@ func (p *pages) withRecord(r *web.Request, use func(*reader, *batch.Record) erro
 	}
 	number, err := strconv.ParseUint(r.PathValue("offset"), 10, 62)
 	if err != nil {
-		return web.Invalid("Offset: write a number from 0 on.")
+		return web.Invalid("Offset: write a number of 0 or more.")
 	}
 	offset := int64(number)
 	v := view{topic: r.PathValue("topic"), partition: partition, after: cut{offset}, before: cut{offset + 1}}

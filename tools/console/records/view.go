@@ -70,7 +70,7 @@ func parseView(r *web.Request) (v view, err error) {
 func parsePartition(text string) (int32, error) {
 	id, err := strconv.ParseUint(text, 10, 31)
 	if err != nil {
-		return 0, web.Invalid("Partition: write a number from 0 on.")
+		return 0, web.Invalid("Partition: write a number of 0 or more.")
 	}
 	return int32(id), nil
 }
@@ -173,7 +173,7 @@ func parseCut(text string) (c cut, _ error) {
 	for word := range strings.SplitSeq(text, ".") {
 		offset, err := strconv.ParseInt(word, cutBase, 64)
 		if err != nil || offset < unplaced {
-			return nil, web.Invalid("The position in this address is damaged. Remove the parameters before and after.")
+			return nil, web.Invalid("The position in this URL is invalid. Remove the parameters 'before' and 'after'.")
 		}
 		c = append(c, offset)
 	}

@@ -253,7 +253,7 @@ func changeFields(r *web.Request, e config.Entry) templ.Component {
 			return templ_7745c5c3_Err
 		}
 		if isOwn(e) {
-			templ_7745c5c3_Err = web.Checkbox(r, web.Field{Name: "unset", Label: "Remove the topic's own value, and use that of the brokers"}).Render(ctx, templ_7745c5c3_Buffer)
+			templ_7745c5c3_Err = web.Checkbox(r, web.Field{Name: "unset", Label: "Remove the topic's override, and use the broker default"}).Render(ctx, templ_7745c5c3_Buffer)
 			if templ_7745c5c3_Err != nil {
 				return templ_7745c5c3_Err
 			}
@@ -463,7 +463,7 @@ func deletePreview(name string, internal bool, partitions int, records, bytes in
 			return templ_7745c5c3_Err
 		}
 		if !internal {
-			templ_7745c5c3_Err = templruntime.WriteString(templ_7745c5c3_Buffer, 27, "<p>It can return for as long as it is among the <a href=\"")
+			templ_7745c5c3_Err = templruntime.WriteString(templ_7745c5c3_Buffer, 27, "<p>You can undelete it while it is listed under <a href=\"")
 			if templ_7745c5c3_Err != nil {
 				return templ_7745c5c3_Err
 			}
@@ -594,7 +594,7 @@ func emptyPreview(name string, records int64) templ.Component {
 		if templ_7745c5c3_Err != nil {
 			return templ_7745c5c3_Err
 		}
-		templ_7745c5c3_Err = templruntime.WriteString(templ_7745c5c3_Buffer, 38, "\">groups</a> have not read. Unlike a deleted topic, they cannot return.</p><p>The topic keeps its settings, and the records that arrive after this preview.</p>")
+		templ_7745c5c3_Err = templruntime.WriteString(templ_7745c5c3_Buffer, 38, "\">groups</a> have not read. Unlike a deleted topic, they cannot be recovered.</p><p>The topic keeps its settings, and the records that arrive after this preview.</p>")
 		if templ_7745c5c3_Err != nil {
 			return templ_7745c5c3_Err
 		}

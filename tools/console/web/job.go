@@ -136,7 +136,7 @@ func stillRunning(jobs []*job) []*job {
 	return slices.DeleteFunc(slices.Clone(jobs), func(j *job) bool { return !j.isRunning() })
 }
 
-var errNoJob = NotFound("This preview or result is no longer kept. Begin the action again.")
+var errNoJob = NotFound("This preview or result has expired. Start the action again.")
 
 // start runs a job in the background. A job runs once, so a second click does nothing.
 func (u *User) start(s *Site, j *job) error {
@@ -224,7 +224,8 @@ func confirmJob(w http.ResponseWriter, r *Request) {
 		err = errNoJob
 	case r.Field("confirm") != j.typedName():
 		view := j.view
-		view.Status, view.Body = http.StatusBadRequest, templ.Join(Problem(r, Invalid("Nothing was changed, because the name differs.")), preview(r, j))
+		mismatch := Invalid("Nothing was changed, because the name that you typed does not match.")
+		view.Status, view.Body = http.StatusBadRequest, templ.Join(Problem(r, mismatch), preview(r, j))
 		r.Show(w, view)
 		return
 	default:

@@ -34,14 +34,14 @@ func (s Settings) RecordBytes() int64 { return s.Fit(4e6, 250e3) }
 // readForm stops reading at the limit.
 func (r *Request) readForm(w http.ResponseWriter, limit int64) error {
 	if strings.HasPrefix(strings.ToLower(r.Header.Get("Content-Type")), "multipart/") { // FormValue would return empty fields after an error
-		return Invalid("The form is damaged: send it as application/x-www-form-urlencoded.")
+		return Invalid("The form is malformed: send it as application/x-www-form-urlencoded.")
 	}
 	r.Body = http.MaxBytesReader(w, r.Body, limit)
 	err := r.ParseForm()
 	if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
 		return Invalid("The form has more than %s. Shorten it, or use gregor's commands.", Bytes(limit))
 	} else if err != nil {
-		return Invalid("The form is damaged: %v", err)
+		return Invalid("The form is malformed: %v", err)
 	}
 	return nil
 }

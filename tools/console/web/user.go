@@ -21,7 +21,7 @@ const (
 	retryDelay = 30 * time.Millisecond // times the number of the retry
 )
 
-var errLoggedOut = errors.New("the login has ended; log in again")
+var errLoggedOut = errors.New("the session has ended; log in again")
 
 // User has the connections, jobs and cached results of one login. Users share nothing, because their permissions differ.
 type User struct {
