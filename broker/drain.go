@@ -21,7 +21,7 @@ func (b *Broker) DrainQueues(ctx context.Context) {
 	var reported map[extensions.DrainingPartition]bool
 	left := b.readers.DrainForStop(ctx, func(awaited []sharestate.Key) bool {
 		if reported == nil {
-			b.o.Logger.Info("The shutdown waits for the running jobs of queues; other partitions may move now",
+			b.o.Logger.Info("Shutdown is waiting for running queue jobs; other partitions can change leaders now",
 				zap.Duration("atMost", sharegroup.MaxDrainMs*time.Millisecond), queuesField(b.Image(), awaited))
 		}
 		partitions := map[extensions.DrainingPartition]bool{}
@@ -35,7 +35,7 @@ func (b *Broker) DrainQueues(ctx context.Context) {
 		return b.replicas.HasLease() // otherwise the broker may be a former leader already
 	})
 	if len(left) > 0 {
-		b.o.Logger.Info("Some jobs of queues have no answer yet, and may run again", queuesField(b.Image(), left))
+		b.o.Logger.Info("Some queue jobs are still unacknowledged, and may run again", queuesField(b.Image(), left))
 	}
 }
 

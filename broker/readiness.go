@@ -36,7 +36,8 @@ func (b *Broker) Ready(behind func() error) error {
 	case began != 0 && now-began > limit:
 		return fmt.Errorf("the broker no longer applies metadata: one change has taken %d s so far", (now-began)/1000)
 	case contact == authority.Behind, contact == authority.Stuck:
-		return errors.New("the broker no longer applies metadata: it lacks changes that the controller has named")
+		return errors.New("the broker no longer applies metadata: " +
+			"it has not applied changes that the controller reported")
 	case reg == nil:
 		return errors.New("the broker is not registered: it was unregistered, so restart it")
 	case reg.Epoch != b.epoch():
@@ -44,7 +45,8 @@ func (b *Broker) Ready(behind func() error) error {
 	case reg.Fenced:
 		return errors.New("the broker is fenced")
 	case contact == authority.Isolated:
-		return errors.New("the broker is probably fenced: it hears neither the controller nor a follower")
+		return errors.New("the broker is probably fenced: " +
+			"it has lost contact with the controller and with its followers")
 	case now-b.progress.finished.Load() > limit && contact == authority.Current:
 		if err := behind(); err != nil {
 			return fmt.Errorf("the broker no longer applies metadata: %w", err)
@@ -81,7 +83,8 @@ func (b *Broker) InSync(img *image.Image, mayNameTopics bool) error {
 	case len(awaited) == 0:
 		return errors.New("the controller has not confirmed yet that the other brokers can connect to this one")
 	default:
-		return fmt.Errorf("this broker still waits for a connection from %s: its name may still lead to its former address; "+
+		return fmt.Errorf("this broker still waits for a connection from %s: "+
+			"its name may still resolve to its old address; "+
 			"if this lasts, check advertised.listeners, the firewalls and the certificates", ids.NameNodes("broker", awaited))
 	}
 }

@@ -115,7 +115,8 @@ func (a *absentClients) report(host netip.Addr) {
 		return
 	}
 	e := a.advertised
-	a.log.Warn(fmt.Sprintf("A client at %s was told to connect to %s, and has not come. If it cannot connect, set %s to %s://HOST:PORT "+
+	a.log.Warn(fmt.Sprintf("A client at %s was told to connect to %s, but has not connected. "+
+		"If it cannot connect, set %s to %s://HOST:PORT "+
 		"with the host and the published port that the client uses", host, e.DialAddress(),
 		variables.Name(prop.AdvertisedListeners.Name()), e.Name))
 }

@@ -80,7 +80,7 @@ func (b *brokerListeners) listenersIn(v *configs.Values) ([]configs.Endpoint, er
 func (b *brokerListeners) wantedListeners() []configs.Endpoint {
 	all, err := b.listenersIn(b.n.broker.Config().Now())
 	if err != nil {
-		b.log.Error("The ports are those of server.properties", zap.Error(err))
+		b.log.Error("Using the listeners from server.properties instead of the dynamic ones", zap.Error(err))
 	}
 	return all
 }

@@ -147,7 +147,8 @@ func (c *certificates) reload() {
 		listErr := c.reloadRevocations(l, v)
 		changed, err := l.ReloadStores(v)
 		if c.recordResult(l.Name, errors.Join(listErr, err)) && err != nil {
-			c.log.Error("Cannot use the new certificates; the present ones remain in use until they expire", zap.Error(err), zap.Time("expire", l.Expires()))
+			c.log.Error("Cannot use the new certificates; the current ones remain in use until they expire",
+				zap.Error(err), zap.Time("expire", l.Expires()))
 		}
 		if changed && err != nil {
 			c.log.Info("The new trust store is in use", zap.String("listener", l.Name))
@@ -171,7 +172,7 @@ func (c *certificates) reloadRevocations(l *tlsconfig.Listener, v *configs.Value
 	problems := l.RevocationWarnings(time.Now())
 	if err != nil {
 		problems = append(problems,
-			"Cannot use the new revocation lists; the present ones remain in use until they expire: "+err.Error())
+			"Cannot use the new revocation lists; the current ones remain in use until they expire: "+err.Error())
 	}
 	for _, line := range problems {
 		if !slices.Contains(c.listProblems[l.Name], line) {

@@ -87,7 +87,8 @@ func (n *Node) greetedByAll(ctx context.Context) error {
 		return fmt.Errorf("the active controller does not answer: %w", err)
 	}
 	if missing := n.greetings.missing(running); len(missing) > 0 {
-		return fmt.Errorf("this controller still waits for a connection from %s: its name may still lead to its former address",
+		return fmt.Errorf("this controller still waits for a connection from %s: "+
+			"its name may still resolve to its old address",
 			ids.NameNodes("node", missing))
 	}
 	return nil

@@ -62,7 +62,7 @@ func checkExporterPort(cfg *config.Node, port int) error {
 		owners[own] = key.Name()
 	}
 	if owner := owners[strconv.Itoa(port)]; owner != "" && port != 0 {
-		return fmt.Errorf("%s has it: move that, or %s", owner, otherExporterPort)
+		return fmt.Errorf("%s uses it: change that, or %s", owner, otherExporterPort)
 	}
 	return nil
 }

@@ -157,7 +157,7 @@ func (l *listenerLogins) rebuild() {
 	next, err := l.create(l.withRevisions(l.values), keysWait)
 	l.refused.Store(err != nil)
 	if err != nil {
-		l.log.Error("Cannot use the new SASL settings; the present ones remain in use", zap.Error(err))
+		l.log.Error("Cannot use the new SASL settings; the current ones remain in use", zap.Error(err))
 		return
 	}
 	now := l.current.Load()

@@ -49,7 +49,8 @@ func (c limitedCore) Write(e zapcore.Entry, fields []zapcore.Field) error {
 	if err := c.Core.Write(e, fields); err != nil || exhausted == nil {
 		return err
 	}
-	e.Message = "Further lines about this subject are omitted for up to a minute; 'gregor top' and 'gregor doctor' show what clients do"
+	e.Message = "Similar lines are suppressed for up to a minute; " +
+		"'gregor top' and 'gregor doctor' show what clients do"
 	return c.Core.Write(e, []zapcore.Field{zap.String(exhausted.kind, exhausted.name)})
 }
 

@@ -17,7 +17,8 @@ func TestAGroupCannotFloodTheLog(t *testing.T) {
 			for range 2 * linesPerSubject {
 				log.Info("Rebalance", zap.String("group", "g"))
 			}
-			lines, notices := logged.FilterMessage("Rebalance").Len(), logged.FilterMessageSnippet("Further lines").Len()
+			lines, notices := logged.FilterMessage("Rebalance").Len(),
+				logged.FilterMessageSnippet("Similar lines").Len()
 			if lines != minute*linesPerSubject || notices != minute {
 				t.Errorf("minute %d: %d lines and %d notices", minute, lines, notices)
 			}

@@ -261,7 +261,7 @@ func (n *Node) Reload() {
 		n.audit.Rotate()
 	}
 	if listeners, _ := n.certificates.present(); len(listeners) > 0 {
-		n.log.Info("Reading the certificates again")
+		n.log.Info("Reloading the certificates")
 		ctx, cancel := context.WithTimeout(context.Background(), reloadWait)
 		defer cancel()
 		n.certificates.reloadUnless(ctx.Done())

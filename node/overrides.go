@@ -46,7 +46,7 @@ func overrides(l *describe.Layers) (out []extensions.Override) {
 func (n *Node) warnOfMinInSync(v *configs.Values) {
 	key := prop.MinInsyncReplicas
 	if inFile := n.cfg.Values.Int(key); n.cfg.Values.IsSet(key) && inFile != v.Int(key) {
-		n.log.Warn("min.insync.replicas in this node's file has no effect, because the cluster stores another value; "+
+		n.log.Warn("min.insync.replicas in server.properties has no effect, because a dynamic config overrides it; "+
 			"'gregor doctor' prints the command that changes it", zap.Int32("file", inFile), zap.Int32("effective", v.Int(key)))
 	}
 }

@@ -54,7 +54,8 @@ func checkOwnAddress(ctx context.Context, o Options) error {
 		return fmt.Errorf("these are the files of the node at %s, but that address does not lead to this process (%w): "+
 			"use the files of this machine, or correct advertised.listeners; if a NAT or a proxy is the cause, run gregor format first", address, err)
 	case err != nil: // behind a NAT, many machines cannot reach their own public address
-		o.Log.Warn("This new node cannot connect to its own advertised address: check that these are the files of this machine",
+		o.Log.Warn("This new node cannot connect to its own advertised address: "+
+			"check that this configuration belongs to this machine",
 			zap.String("address", address), zap.Error(err))
 	}
 	return nil

@@ -28,13 +28,15 @@ func (h *reporter) stalledWork() []extensions.StalledWork {
 			Cure: "Repair the disk; the node exits after log.dir.failure.timeout.ms"})
 	}
 	if n.logins.refused.Load() { // the error may quote a JAAS configuration
-		out = append(out, extensions.StalledWork{Problem: "it cannot use its new SASL settings, and keeps the former ones",
-			Error: "its log has the reason", Cure: "Correct the dynamic sasl.* keys of this node"})
+		out = append(out, extensions.StalledWork{
+			Problem: "it cannot use its new SASL settings, and keeps the previous ones",
+			Error:   "its log has the reason", Cure: "Correct the dynamic sasl.* keys of this node"})
 	}
 	if n.logins.isFileOutdated.Load() {
-		out = append(out, extensions.StalledWork{Problem: "its file has an older login than the one in use",
+		out = append(out, extensions.StalledWork{Problem: "its server.properties has outdated SASL credentials",
 			Error: "the other nodes may refuse it after a restart",
-			Cure:  "Copy server.properties from the newest folder of gregor init, or the login's lines from another node"})
+			Cure: "Copy server.properties from the newest folder of gregor init, " +
+				"or the SASL settings from another node"})
 	}
 	if failure := n.controller.BalancerMetrics().Failure; failure != "" {
 		out = append(out, extensions.StalledWork{Problem: "the balancer pauses, because it cannot read the sizes of the logs",
@@ -59,7 +61,7 @@ func (h *reporter) stalledAudit() (out []extensions.StalledWork) {
 		}
 		problem := fmt.Sprintf("the audit topic lacks %d of its entries, because sending has failed for %v", b.Entries, time.Since(b.Since).Round(time.Second))
 		out = append(out, extensions.StalledWork{Problem: problem, Error: cause, NeedsCluster: true,
-			Cure: "Remove that cause; the node then sends the entries from its file"})
+			Cure: "Fix that cause; the node then sends the entries from its file"})
 	}
 	return out
 }
@@ -113,6 +115,6 @@ func (c *certificates) refused() []extensions.StalledWork {
 		return nil
 	}
 	first := slices.Min(slices.Collect(maps.Keys(c.failures)))
-	return []extensions.StalledWork{{Problem: "it cannot use its new certificates, and keeps the former ones",
-		Error: c.failures[first], Cure: "Correct the files before the node restarts; it reads them again by itself"}}
+	return []extensions.StalledWork{{Problem: "it cannot use its new certificates, and keeps the previous ones",
+		Error: c.failures[first], Cure: "Correct the files before the node restarts; it reloads them automatically"}}
 }

@@ -147,8 +147,8 @@ func (n *Node) refuseNewlyUnenforced(v *configs.Values) error {
 func (n *Node) unenforced() []string {
 	lines := slices.Concat(*n.restrictions.lines.Load(), n.certificates.waivedRules())
 	if n.cfg.Broker && n.authorizer == nil && n.controller.Image().ACLs.Len() > 0 {
-		lines = append(lines, "the cluster stores ACLs, but this broker has no authorizer, so every client may do "+
-			"everything: set authorizer.class.name="+config.StandardAuthorizer+" and super.users")
+		lines = append(lines, "the cluster stores ACLs, but this broker has no authorizer, so every client has full "+
+			"access: set authorizer.class.name="+config.StandardAuthorizer+" and super.users")
 	}
 	return lines
 }

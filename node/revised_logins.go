@@ -37,7 +37,7 @@ func (l *listenerLogins) readRevisions(read func() (map[string]string, error)) {
 	l.reloading.Lock()
 	defer l.reloading.Unlock()
 	if err != nil && !l.isFileUnreadable {
-		l.log.Warn("Cannot read the node's file again; its present logins remain in use", zap.Error(err))
+		l.log.Warn("Cannot reload server.properties; the current SASL credentials remain in use", zap.Error(err))
 	}
 	l.isFileUnreadable = err != nil
 	if err != nil {
@@ -52,13 +52,14 @@ func (l *listenerLogins) readRevisions(read func() (map[string]string, error)) {
 		case next < present:
 			isOutdated = true
 		case next > present:
-			l.log.Info("The node's file has a new login", zap.String("key", key), zap.Int("revision", next))
+			l.log.Info("Loaded new SASL credentials from server.properties",
+				zap.String("key", key), zap.Int("revision", next))
 			l.revised[key] = inFile[key]
 			hasChanged = true
 		}
 	}
 	if wasOutdated := l.isFileOutdated.Swap(isOutdated); isOutdated && !wasOutdated {
-		l.log.Warn("The node's file has an older login than the one in use: replace the file before the node restarts")
+		l.log.Warn("server.properties has outdated SASL credentials: replace the file before the node restarts")
 	}
 	if hasChanged {
 		l.rebuild()

@@ -90,7 +90,7 @@ func (n *Node) end(how ending) error {
 	select {
 	case n.endErr = <-done:
 	case <-time.After(brokenWait):
-		n.endErr = errors.New("parts of the node did not end after a broken invariant")
+		n.endErr = errors.New("parts of the node did not stop after an invariant violation")
 	}
 	return n.endErr
 }
@@ -150,7 +150,7 @@ func (n *Node) closeServer(s *conn.Server, how ending) error {
 func (n *Node) closeBrokerListeners(how ending) error {
 	n.broker.UnlessHung(func() {
 		if err := n.closeServer(n.listeners.server, how); err != nil {
-			n.log.Named(brokerLogger).Warn("Closed connections with requests that were not answered", zap.Error(err))
+			n.log.Named(brokerLogger).Warn("Closed connections with requests still in flight", zap.Error(err))
 		}
 	})
 	return nil

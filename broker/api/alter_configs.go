@@ -320,4 +320,4 @@ func failed(err error) resourceError {
 }
 
 // errWrongReply means that the controller's response has the wrong type.
-var errWrongReply = errors.New("the controller answered with another message")
+var errWrongReply = errors.New("the controller sent an unexpected response")

@@ -110,9 +110,10 @@ func (d *DeadLetters) report(w *sharegroup.LetterWrite, b *letterBatches, topic 
 	}
 	switch err := b.result.Err; {
 	case err != nil && w.Failures == warnAfterFailures:
-		d.Logger.Warn("dead letters of a share group wait until their topic takes them", about(zap.Error(err))...)
+		d.Logger.Warn("dead letters of a share group are pending until the dead-letter topic accepts writes",
+			about(zap.Error(err))...)
 	case err == nil && w.Failures > warnAfterFailures:
-		d.Logger.Info("dead letters of a share group no longer wait", about()...)
+		d.Logger.Info("dead letters of a share group are no longer pending", about()...)
 	}
 }
 

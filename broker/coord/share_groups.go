@@ -134,7 +134,8 @@ func (g shareGroups) warnOfDeleted(k sharestate.Key, within window.Range, count 
 
 func (g shareGroups) warnOfDiscarded(k sharestate.Key, first ids.Offset, why jobformat.Cause) {
 	if t := g.Image().Topics.ByID(k.TopicID); t != nil {
-		g.letters.Logger.Warn("a share group gives up records without a dead letter; keep them with 'gregor share create --dead-letter-topic'",
+		g.letters.Logger.Warn("a share group discards records without a dead letter; "+
+			"keep them with 'gregor share create --dead-letter-topic'",
 			zap.String("group", k.Group), zap.String("topic", t.Name), zap.Int32("partition", k.Partition),
 			zap.Int64("firstOffset", int64(first)), zap.String("cause", why.Message()))
 	}

@@ -50,6 +50,7 @@ func (t *markerTask) warnIfLate() {
 		return
 	}
 	left := t.unmarked()
-	t.w.logger.Warn("Transaction markers wait, and so do the producer and read_committed consumers; give the partitions a leader that this broker can reach, and enough replicas in sync",
+	t.w.logger.Warn("Pending transaction markers block the producer and read_committed consumers; "+
+		"the partitions need enough in-sync replicas and a leader that this broker can reach",
 		zap.String("transactionalId", t.id), zap.Stringers("partitions", left[:min(len(left), 5)]), zap.Duration("waited", waited), zap.String("cause", t.cause()))
 }

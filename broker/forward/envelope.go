@@ -119,12 +119,13 @@ func (c *Client) envelope(ctx context.Context, data []byte, from Origin) ([]byte
 	r, ok := resp.(*kmsg.EnvelopeResponse)
 	switch {
 	case !ok:
-		return nil, errors.New("the controller answered with another message")
+		return nil, errors.New("the controller sent an unexpected response")
 	case r.ErrorCode == kerr.UnsupportedVersion.Code:
 		return nil, errVersion
 	case r.ErrorCode == kerr.PrincipalDeserializationFailure.Code && from.Principal.Groups != "":
 		if !c.warnedOfGroups.Swap(true) {
-			c.o.Logger.Error("Administrative requests of clients with groups fail", zap.Error(ErrIgnoresGroups))
+			c.o.Logger.Error("Admin requests are failing for clients whose tokens contain ACL groups",
+				zap.Error(ErrIgnoresGroups))
 		}
 		return nil, ErrIgnoresGroups
 	case r.ErrorCode != 0:

@@ -210,7 +210,7 @@ func (l *loop) retryAfter() time.Duration {
 func (l *loop) receive(resp kmsg.Response, sent *mailbox, sentAt time.Time) error {
 	r, ok := resp.(*kmsg.BrokerHeartbeatResponse)
 	if !ok {
-		return errors.New("the controller answered with another message")
+		return errors.New("the controller sent an unexpected response")
 	}
 	if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
 		return err

@@ -45,7 +45,7 @@ func (m *Manager) register() bool {
 			return false
 		}
 		if cause := last.ToLog(0); cause != nil {
-			m.o.Logger.Warn("the controller did not accept the registration; the broker tries again", zap.Error(cause))
+			m.o.Logger.Warn("the controller did not accept the registration; retrying", zap.Error(cause))
 		}
 		if !m.pause(ctx, backoff.Delay(registerPause, m.o.HeartbeatInterval, attempt)) {
 			return false
@@ -88,7 +88,7 @@ func (m *Manager) tryRegister(ctx context.Context) (int64, error) {
 	}
 	r, ok := resp.(*kmsg.BrokerRegistrationResponse)
 	if !ok {
-		return 0, errors.New("the controller answered with another message")
+		return 0, errors.New("the controller sent an unexpected response")
 	}
 	if r.ErrorCode == kerr.UnsupportedVersion.Code { // the response has no message
 		return 0, fmt.Errorf("this broker lacks a feature of the cluster: give it the version and the gregor.acl.groups.claim of the other nodes: %w", kerr.UnsupportedVersion)
@@ -108,7 +108,8 @@ func (l *loop) addDirectories() {
 	_, err := l.tryRegister(l.ctx)
 	l.directoriesAdded = err == nil
 	if err != nil && l.ctx.Err() == nil {
-		l.o.Logger.Warn("the controller did not add the log directories to the registration; the broker tries again later", zap.Error(err))
+		l.o.Logger.Warn("the controller did not add the log directories to the registration; will retry later",
+			zap.Error(err))
 	}
 }
 
@@ -121,7 +122,7 @@ func (l *loop) changeEndpoints() bool {
 	l.o.Endpoints = mail.endpoints // only this goroutine reads the field
 	if _, err := l.tryRegister(l.ctx); err != nil {
 		if l.ctx.Err() == nil {
-			l.o.Logger.Warn("the controller did not accept the new endpoints; the broker tries again", zap.Error(err))
+			l.o.Logger.Warn("the controller did not accept the new endpoints; retrying", zap.Error(err))
 		}
 		return false
 	}

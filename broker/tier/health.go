@@ -64,15 +64,17 @@ func cureOf(err error) string {
 	case errors.Is(err, errMetadata):
 		return "check that the topic " + ids.RemoteMetadataTopic + " has leaders and enough replicas in sync, and that the brokers may read and write it"
 	case errors.Is(err, errWrongStore):
-		return "mount the folder, or correct the bucket and the prefix; to go on without the old store, create that object as an empty file"
+		return "mount the folder, or correct the bucket and the prefix; to continue without the old store, " +
+			"create that object as an empty file"
 	case errors.Is(err, errTakenOver):
-		return "delete the topic here, which keeps its objects; if the other cluster has ended, delete that object instead"
+		return "delete the topic here, which keeps its objects; if the other cluster is gone, " +
+			"delete that object instead"
 	case errors.Is(err, errAhead):
 		return "the nodes are from a backup; run gregor restore in a new cluster, or move the later objects out of the store"
 	case errors.Is(err, errLostCopy):
 		return "remove any rule that expires objects; a leader that has all its records copies the segment again, so elect this broker, or recover the object"
 	case errors.Is(err, errController), errors.Is(err, errCopyDeleted):
-		return "check that most controllers run, and that this broker reaches them"
+		return "check that a majority of the controllers is running, and that this broker can reach them"
 	case errors.Is(err, errLocal), errors.Is(err, remote.ErrLocalDamage):
 		return "check the log directory"
 	case errors.Is(err, partlog.ErrCorrupt), errors.Is(err, objects.ErrNotFound), errors.Is(err, objects.ErrShort):
@@ -98,7 +100,7 @@ func (o *outcome) report(err error) {
 		if o.partition.Topic == "" {
 			first = zap.Skip()
 		}
-		a.env.o.Logger.Error(a.name+" fails, and is tried again. "+a.effect+": "+cureOf(err), first, zap.Error(err))
+		a.env.o.Logger.Error(a.name+" fails, and will be retried. "+a.effect+": "+cureOf(err), first, zap.Error(err))
 	case a.failed == 0 && a.logged:
 		a.logged = false
 		if a.env.ctx.Err() == nil {

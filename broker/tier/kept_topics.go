@@ -78,7 +78,7 @@ func (kt *keptTopics) check(id ids.TopicID, k *keptTopic) error {
 		return err
 	}
 	if stored && !k.stored {
-		kt.o.Logger.Warn("The remote segments of a topic are kept, because the metadata has neither the topic nor "+
+		kt.o.Logger.Warn("The remote segments of a topic are kept, because the metadata has no record of the topic or "+
 			"its deletion: run gregor restore in another cluster, or remove the objects if the topic was deleted",
 			zap.String("topic", k.partition.Topic), zap.Stringer("id", id))
 	}

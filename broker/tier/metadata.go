@@ -60,7 +60,8 @@ func (md *metadata) follow(t *image.Topic) {
 		return
 	}
 	if old := md.topic; old != nil && (t == nil || t.ID != old.ID || len(t.Partitions) != len(old.Partitions)) {
-		md.o.Logger.Error("The topic " + ids.RemoteMetadataTopic + " was deleted or has got more partitions, so the " +
+		md.o.Logger.Error("The topic " + ids.RemoteMetadataTopic + " was deleted or its " +
+			"partition count was increased, so the " +
 			"segments in remote storage are no longer known. Their objects are kept: recover them with gregor restore")
 		md.dropShards()
 	}

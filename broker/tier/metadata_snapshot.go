@@ -99,7 +99,8 @@ func (s *snapshot) save() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err != nil && !s.failed {
-		s.o.Logger.Warn("The snapshot of remote segments was not saved, so the next start takes longer", zap.Error(err))
+		s.o.Logger.Warn("The snapshot of remote segments was not saved, so the next start will take longer",
+			zap.Error(err))
 	}
 	s.failed = err != nil
 	if s.failed {

@@ -109,7 +109,7 @@ func (st *store) removeOrphans(ctx context.Context, p catalog.Partition, unknown
 			return err
 		}
 		st.count(p.Topic, func(c *Counters) { c.Orphans++ })
-		st.o.Logger.Info("The remains of a failed copy were removed from remote storage",
+		st.o.Logger.Info("Removed the leftovers of a failed upload from remote storage",
 			zap.Stringer("reason", why), zap.Strings("objects", o.Keys), zap.Int64("bytes", o.Bytes))
 	}
 	return st.o.Storage.AbortUploads(ctx, p, before)

@@ -261,7 +261,7 @@ func (st *store) recordOwner(ctx context.Context) error {
 	if err = kerr.ErrorForCode(answer.Resources[0].ErrorCode); kerr.IsRetriable(err) {
 		return fmt.Errorf("%w: %w", errController, err)
 	} else if err != nil {
-		st.o.Logger.Warn("Brokers that lose their disks will take an empty store for the right one, "+
+		st.o.Logger.Warn("A broker that loses its disks cannot tell an empty bucket from this cluster's, "+
 			"because the controller refuses to set "+key.Name()+": set it for all brokers with gregor config",
 			zap.String("value", owner), zap.Error(err))
 	}
@@ -293,7 +293,8 @@ func (st *store) saveFile(owner string) {
 	st.saved = owner
 	st.spawn(func() { // the marks must not wait for a disk
 		if err := partlog.ReplaceFile(st.o.FS, filepath.Join(dirs[0], storeFile), []byte(owner)); err != nil {
-			st.o.Logger.Warn("The next start recognizes the remote store only by its segments", zap.Error(err))
+			st.o.Logger.Warn("After a restart, the broker can identify the remote store only by its segments",
+				zap.Error(err))
 		}
 	})
 }

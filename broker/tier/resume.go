@@ -265,7 +265,8 @@ func (m *Manager) continueAfter(s *situation, id ids.UUID, found []remote.Stored
 	}
 	for _, o := range found {
 		if !o.Uploaded && o.Start >= after.End {
-			m.o.Logger.Warn("The log uses the offsets of an incomplete segment again. Its objects may have the last copy of records: save them",
+			m.o.Logger.Warn("The log reuses the offsets of an incomplete remote segment. "+
+				"Its objects may hold the last copy of records: back them up",
 				zap.Stringer("partition", s.id.TopicPartition), zap.Strings("objects", o.Keys))
 		}
 	}

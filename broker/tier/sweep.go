@@ -100,7 +100,8 @@ func (m *Manager) reportUnknown(s *situation, unknown []remote.Stored) (ends map
 			zap.Stringer("partition", s.id.TopicPartition), zap.Strings("objects of one", lost[0].Keys))
 	}
 	if len(hidden) > 0 {
-		m.o.Logger.Error(found+"and the log uses their offsets again: list them with gregor check --store, and move them to another store",
+		m.o.Logger.Error(found+"and the log reuses their offsets: list them with gregor check --store, "+
+			"and move them to another store",
 			zap.Stringer("partition", s.id.TopicPartition), zap.Strings("objects of one", hidden[0].Keys))
 	}
 	m.mu.Lock()

@@ -116,12 +116,13 @@ func isUncleanElection(was, is *image.Partition) bool {
 func (c *core) logEvents() {
 	e := c.events
 	c.events = partitionEvents{}
-	c.logAffected(zap.InfoLevel, "Replicas left the ISR, because their broker stops", e.stopped)
+	c.logAffected(zap.InfoLevel, "Replicas left the ISR, because their broker is shutting down", e.stopped)
 	c.logAffected(zap.WarnLevel, "Replicas left the ISR, because their broker or log directory has failed", e.shrunk)
 	c.logAffected(zap.ErrorLevel, "Partitions have no leader, because their last in-sync replica has failed; start its broker or repair its log directory", e.leaderless)
 	c.logAffected(zap.WarnLevel, "Partitions have no leader, because their only replica has failed; start its broker or repair its log directory", e.unreplicated)
 	c.logAffected(zap.WarnLevel, "Replicas are no longer eligible as leaders, because they may have lost records", e.disqualified)
-	c.logAffected(zap.InfoLevel, "Partitions have leaders again: the logs of all replicas were compared, and the longest ones lead", e.recovered)
+	c.logAffected(zap.InfoLevel, "Partitions have leaders again: the logs of all replicas were compared, "+
+		"and the replicas with the longest logs were elected", e.recovered)
 	c.logAffected(zap.WarnLevel, "Unclean election: not all logs could be compared, so the new leaders may lack acknowledged records", e.unclean)
 }
 

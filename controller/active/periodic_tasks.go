@@ -62,7 +62,8 @@ func (c *core) fenceEndedProcess(id ids.NodeID, epoch, now int64) {
 		return
 	}
 	if b := c.pending.Cluster.Broker(id); b != nil && b.Epoch == epoch && !b.Fenced {
-		c.log.Warn("Fencing a broker, because its process has ended", zap.Int32("broker", int32(id)), zap.Int64("epoch", epoch))
+		c.log.Warn("Fencing a broker, because its process has exited", zap.Int32("broker", int32(id)),
+			zap.Int64("epoch", epoch))
 	}
 	c.request(func(e *decide.Env) (decide.Decision, error) { return decide.FenceEndedProcess(e, id, epoch), nil }, ignore, now)
 }
@@ -164,8 +165,8 @@ func (c *core) electLeaderless(e *decide.Env) (d decide.Decision, more bool) {
 	w := d.Waiting
 	if slices.ContainsFunc(w.Brokers, func(id ids.NodeID) bool { return !slices.Contains(c.waiting.Brokers, id) }) {
 		c.log.Warn("Partitions have no leader until the logs of their replicas are compared: these brokers are down, or "+
-			"still open their logs. Start them, or accept a loss of records with an unclean election. If one already runs "+
-			"Apache Kafka, which cannot report its logs, restart it with gregor",
+			"are still loading their logs. Start them, or accept a loss of records with an unclean election. "+
+			"If one already runs Apache Kafka, which cannot report its logs, restart it with gregor",
 			zap.Any("brokers", w.Brokers), zap.Int("count", w.Partitions), zap.Stringer("first", w.First))
 	}
 	c.waiting = w

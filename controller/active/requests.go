@@ -125,7 +125,8 @@ func (c *core) recoverPanic(err *error) {
 	}
 	if r != nil {
 		c.metrics.errors++
-		c.log.Error("The controller panicked while it decided a request; only that request fails", zap.Any("panic", r), zap.Stack("stack"))
+		c.log.Error("The controller panicked while handling a request; only that request fails", zap.Any("panic", r),
+			zap.Stack("stack"))
 		*err = &decide.Error{Code: kerr.UnknownServerError.Code}
 	}
 }

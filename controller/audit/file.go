@@ -96,7 +96,7 @@ func (f *logFile) openChainFile() (last Chain) {
 	name := filepath.Join(filepath.Dir(f.path), "."+filepath.Base(f.path)+".chain")
 	var err error
 	if f.chainFile, err = os.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o600); err != nil {
-		f.log.Warn("The chain of the audit log begins again if the node starts with an empty file", zap.Error(err))
+		f.log.Warn("The audit log's hash chain will restart if the node starts with an empty file", zap.Error(err))
 	} else if json.NewDecoder(f.chainFile).Decode(&last) != nil {
 		return Chain{}
 	}

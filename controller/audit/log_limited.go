@@ -90,7 +90,8 @@ func (a *Log) appendBriefly(e Entry) {
 	case <-done:
 	case <-time.After(auditWait):
 		if !a.stalled.Swap(true) {
-			a.log.Warn("The disk of the audit log does not answer; logins continue, and changes wait", zap.String("file", a.path))
+			a.log.Warn("The audit log's disk is not responding; authentication continues, "+
+				"but admin changes are blocked", zap.String("file", a.path))
 		}
 	}
 }

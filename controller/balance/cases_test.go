@@ -117,11 +117,17 @@ func TestBrokerWithoutRoomIsNamed(t *testing.T) {
 
 func TestDrainSaysWhatIsInTheWay(t *testing.T) {
 	for want, change := range map[string]func(*Cluster){
-		"no other one takes replicas": func(c *Cluster) { c.Brokers = c.Brokers[:2] },
-		`a broker in rack "a"`:        func(c *Cluster) { c.Brokers[2].State = Away },
-		"has room":                    func(c *Cluster) { c.Brokers[2].Capacity, c.Brokers[2].Free = 10*gib, gib },
-		"no leader":                   func(c *Cluster) { c.Partitions[0].Leader = -1 },
-		"being moved":                 func(c *Cluster) { c.Partitions[0].Moving, c.Brokers[0].State = true, Dead },
+		"no other broker can take a replica": func(c *Cluster) { c.Brokers = c.Brokers[:2] },
+		`a broker in rack "a"`:               func(c *Cluster) { c.Brokers[2].State = Away },
+		"has room": func(c *Cluster) {
+			c.Brokers[2].Capacity, c.Brokers[2].Free = 10*gib,
+				gib
+		},
+		"no leader": func(c *Cluster) { c.Partitions[0].Leader = -1 },
+		"being moved": func(c *Cluster) {
+			c.Partitions[0].Moving, c.Brokers[0].State = true,
+				Dead
+		},
 	} {
 		c := Cluster{brokers("a", "b", "a", "b"), topic("t", 1, gib, 1, 2)}
 		c.Brokers[0].State = Draining

@@ -121,7 +121,8 @@ func (pl *planner) whyNoTarget(p *partition, want int, from *broker) string {
 	others := slices.DeleteFunc(slices.Clone(pl.serving), p.isOn)
 	switch {
 	case len(others) == 0:
-		return fmt.Sprintf("it needs a broker for each of %d replicas, and no other one takes replicas; add or start a broker, or lower the number of replicas", want)
+		return fmt.Sprintf("its replication factor is %d, and no other broker can take a replica; "+
+			"add or start a broker, or lower the replication factor", want)
 	case pl.mustKeepRack(p, from) && !slices.ContainsFunc(others, func(b *broker) bool { return p.rackMates(b, from) == 0 }):
 		return fmt.Sprintf("it would be in fewer racks; add or start a broker in rack %q", from.Rack)
 	}

@@ -191,7 +191,7 @@ func (b *Balancer) commit(ctx context.Context, decision func(*decide.Env) decide
 			return true
 		}
 		if !errors.Is(err, active.ErrNotController) {
-			b.o.Logger.Warn("The controller has not taken the balancer's step", zap.Error(err))
+			b.o.Logger.Warn("The controller did not apply the balancer's change", zap.Error(err))
 		}
 	}
 	return false
@@ -208,7 +208,8 @@ func (b *Balancer) alterDirs(parent context.Context, img *image.Image, moves []b
 		}
 		asking.Go(func() {
 			if err := balance.AlterError(b.o.Ask(ctx, img.Cluster.Broker(ids.NodeID(id)), req)); err != nil && parent.Err() == nil {
-				b.o.Logger.Warn("A broker has not taken the disks that the balancer has chosen; with ACLs, the controller's user needs ALTER on the cluster",
+				b.o.Logger.Warn("A broker did not accept the log directories that the balancer chose; with ACLs, "+
+					"the controller's user needs ALTER on the cluster",
 					zap.Int32("broker", id), zap.Error(err))
 			}
 		})

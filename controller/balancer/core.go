@@ -198,13 +198,13 @@ func (c *core) lackingReplica() string {
 func (c *core) mayMove(v *survey) bool {
 	reason := c.lackingReplica()
 	if reason == "" && v.own < len(v.running) && !slices.Contains(slices.Collect(maps.Values(c.states)), balance.Dead) {
-		reason = "moves of somebody else are running"
+		reason = "reassignments that the balancer did not start are running"
 	}
 	switch {
 	case reason != "" && c.pause == "":
 		c.log.Info("Balancing pauses", zap.String("reason", reason))
 	case reason == "" && c.pause != "":
-		c.log.Info("Balancing goes on")
+		c.log.Info("Balancing resumes")
 	}
 	c.pause = reason
 	return reason == ""
@@ -241,11 +241,11 @@ func (c *core) watchProgress(img *image.Image, v *survey, s settings, now int64)
 		c.progress = now
 	}
 	if len(c.bytes) > 0 && len(still)+len(c.waiting) == 0 {
-		c.log.Info("The balancer's moves have ended")
+		c.log.Info("The balancer's reassignments have ended")
 	}
 	if c.bytes = still; now-c.progress > 10*s.interval+3*bytes/s.rate*1000 {
 		c.progress = now
-		c.log.Warn("No move ends; "+c.whySlow(img, v.running, s), zap.Int("running", v.own))
+		c.log.Warn("No reassignment is finishing; "+c.whySlow(img, v.running, s), zap.Int("running", v.own))
 	}
 }
 
@@ -261,7 +261,8 @@ func (c *core) whySlow(img *image.Image, running []balance.Move, s settings) str
 	for _, id := range balance.ThrottlesOf(running).Brokers {
 		switch key, value := decide.LowerRate(img, id, s.rate); {
 		case balance.Commands.OwnsRate(value):
-			return fmt.Sprintf("broker %d has %s=%s of a command: raise it with 'gregor cluster moves --throttle RATE'", id, key, value)
+			return fmt.Sprintf("broker %d has %s=%s, set by a command: "+
+				"raise it with 'gregor cluster moves --throttle RATE'", id, key, value)
 		case value != "":
 			return fmt.Sprintf("broker %d has %s=%s, which the balancer does not change: raise or remove it", id, key, value)
 		}

@@ -51,7 +51,9 @@ func (c *core) watchGaps(img *image.Image, dirs logDirs, s settings, now int64) 
 				if !known || now-g.at >= gapIntervalMs {
 					grows := known && bytes > max(g.bytes, 1<<20) // one fetch makes up for less
 					if grows && !g.reported {
-						c.log.Warn("A move falls behind its producers; "+c.whySlow(img, []balance.Move{decide.RunningMove(tp, p)}, s), zap.Stringer("partition", tp), zap.Int64("bytes left", bytes))
+						c.log.Warn("A reassignment copies more slowly than producers write; "+
+							c.whySlow(img, []balance.Move{decide.RunningMove(tp, p)}, s),
+							zap.Stringer("partition", tp), zap.Int64("bytes left", bytes))
 					}
 					g = gap{bytes, now, g.reported || grows}
 				}

@@ -93,9 +93,9 @@ func (c *Core) start(now int64) {
 		c.enter(&unattached{leader: c.hard.Leader, deadline: c.randomElection(now)}, "start")
 	}
 	if c.onlyVoter() {
-		c.becomeProspective("the only voter does not wait", now)
+		c.becomeProspective("single voter, skipping the election timeout", now)
 	} else if c.cfg.FoundsAtOnce && c.foundsQuorum() {
-		c.becomeProspective("the first voter of a new quorum does not wait", now)
+		c.becomeProspective("first voter of a new quorum, skipping the election timeout", now)
 	}
 }
 

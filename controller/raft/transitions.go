@@ -126,7 +126,7 @@ func (c *Core) becomeProspective(why string, now int64) {
 	}
 	c.enter(p, why)
 	if p.votes.won() {
-		c.becomeCandidate("alone", now)
+		c.becomeCandidate("no other voters", now)
 	}
 }
 

@@ -164,7 +164,7 @@ func (n *Node) tolerateShortage(err error) error {
 	if !vfs.Unavailable(err) {
 		return err
 	}
-	n.o.Logger.Warn("Retention of the metadata log waits until files can be opened", zap.Error(err))
+	n.o.Logger.Warn("Retention of the metadata log is postponed until files can be opened", zap.Error(err))
 	return nil
 }
 

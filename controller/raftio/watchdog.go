@@ -18,7 +18,7 @@ func (n *Node) watchLeadership() {
 		v := n.view.Load()
 		overdue := n.now() >= v.leadsUntil
 		if overdue && wasOverdue && n.abandonEpoch(v.leader.Epoch) {
-			n.o.Logger.Warn("This controller gives up the leadership, because the disk of its metadata log does not answer")
+			n.o.Logger.Warn("This controller steps down, because the disk of its metadata log does not answer")
 			n.applier.endLeadership(v.leader.Epoch)
 		}
 		n.applier.endLeadership(v.leader.Epoch - 1)

@@ -9,5 +9,6 @@ const ConflictsCure = "Controllers were formatted again or restored from an old 
 const (
 	SecondQuorum     = "leads a second quorum of this cluster"
 	SecondQuorumCure = "Several controllers were recovered, or old ones have returned: keep the recovered quorum that most brokers follow. Stop the nodes of the other, " +
-		`move their __cluster_metadata-0 out of their log directories, and let them join (see "When things are lost" in the guide)`
+		`move their __cluster_metadata-0 out of their log directories, ` +
+		`and let them join (see "Disaster recovery" in the guide)`
 )

@@ -26,7 +26,7 @@ func (n *Node) refuseListenerKeys() error {
 // node's own listeners.
 func checkUnusedListeners(v *configs.Values) (out []string) {
 	for _, err := range v.InvalidListenerKeys() {
-		out = append(out, err.Error()+": this node does not have the listener, and cannot add it: correct or remove the key")
+		out = append(out, err.Error()+": this node has no such listener, and cannot add one: correct or remove the key")
 	}
 	return out
 }

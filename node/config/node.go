@@ -250,7 +250,7 @@ func checkHeartbeatInterval(v *configs.Values) []string {
 		return nil
 	}
 	return []string{fmt.Sprintf("broker.heartbeat.interval.ms (%d ms) is more than half of broker.session.timeout.ms (%d ms, counted by the controllers): "+
-		"the broker is fenced when one heartbeat is late; lower the one or raise the other", beat, session)}
+		"the broker is fenced when one heartbeat is late; lower the interval or raise the timeout", beat, session)}
 }
 
 func sortedKeys(props map[string]string) []string { return slices.Sorted(maps.Keys(props)) }

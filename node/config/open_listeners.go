@@ -60,7 +60,7 @@ func RefuseOpenListeners(v *configs.Values, all []configs.Endpoint) error {
 func (n *Node) refuseAuditTopic() error {
 	key, file := prop.GregorAuditLogTopic, prop.GregorAuditLogFile
 	if n.Values.String(key) != "" && n.Values.String(file) == "" {
-		return fmt.Errorf("%s: set %s too: the entries are kept there until the topic has them", key, file)
+		return fmt.Errorf("%s: set %s too: entries are buffered in that file until they reach the topic", key, file)
 	}
 	return nil
 }

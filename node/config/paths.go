@@ -20,7 +20,7 @@ var pathMistakes = []struct {
 	{lazyregexp.New(`(^|,)\s*[A-Za-z]:[^/\\]|[^\s,][\t\n\r\f][^\s,]`), "a single backslash begins an escape; write / instead"},
 	// These are the bytes of one character in UTF-8.
 	{lazyregexp.New(`[\x{c2}-\x{f4}][\x{80}-\x{bf}]`),
-		`the file is read as ISO-8859-1, not as UTF-8; write other characters than ASCII as \uXXXX`},
+		`the file is read as ISO-8859-1, not as UTF-8; write non-ASCII characters as \uXXXX`},
 }
 
 var showEscapes = strings.NewReplacer("\t", `\t`, "\n", `\n`, "\r", `\r`, "\f", `\f`)

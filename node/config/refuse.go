@@ -42,8 +42,8 @@ func (n *Node) refuseAuthorizer() error {
 		_, err := authz.New(n.Values.Props()["super.users"], false)
 		return err
 	default:
-		return fmt.Errorf("authorizer.class.name: %s: gregor has only Kafka's own authorizer: write the rules of "+
-			"this one as ACLs, remove allow.everyone.if.no.acl.found, and then set %s", class, StandardAuthorizer)
+		return fmt.Errorf("authorizer.class.name: %s: gregor supports only Kafka's standard authorizer: rewrite "+
+			"the rules as ACLs, remove allow.everyone.if.no.acl.found, and then set %s", class, StandardAuthorizer)
 	}
 }
 

@@ -105,7 +105,9 @@ func (n *Node) RegistryWarnings() []string {
 	switch r := n.Registry; {
 	case r.Address == "" || r.isLocal():
 	case !authenticates(n.Values, r.Listener):
-		return []string{fmt.Sprintf("other machines can use the schema registry without a login, because listener %s has none: listen on localhost, or give the broker a listener with SASL", r.Listener.Name)}
+		return []string{fmt.Sprintf("other machines can use the schema registry without authentication, "+
+			"because listener %s requires none: listen on localhost, or give the broker a listener with SASL",
+			r.Listener.Name)}
 	case !r.TLS:
 		return []string{fmt.Sprintf("the clients of the schema registry send their passwords unencrypted: write %s=https://%s", prop.GregorRegistryListener, r.Address)}
 	}

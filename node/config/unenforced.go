@@ -100,7 +100,7 @@ func unenforcedDynamicKeys(v *configs.Values, e configs.Endpoint, stored map[str
 		}
 		if inFile, _ := v.Raw(name); inFile != value {
 			lines = append(lines, name+": this key is not enforced in the dynamic configuration: "+
-				"write it into the node's file with the same value, or replace it there and delete the dynamic value")
+				"add it to server.properties with the same value, or replace it there and delete the dynamic value")
 		}
 	}
 	return lines

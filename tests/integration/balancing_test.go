@@ -58,7 +58,7 @@ func TestDeadBrokerIsReplacedOnlyAfterItsTime(t *testing.T) {
 		check()
 
 		c.Kill(4)
-		c.awaitLine("t-0 cannot move: it needs a broker for each of 3 replicas")
+		c.awaitLine("t-0 cannot move: its replication factor is 3")
 		c.awaitMetric("gregor_balancer_blocked_partitions")
 		c.Restart(3)
 		c.awaitReplicas("t", counts{1: 4, 2: 4, 3: 4})
@@ -124,7 +124,7 @@ func TestMovesOfAnOperatorPauseTheBalancer(t *testing.T) {
 		}
 		move([]int32{3})
 		c.set(enable, "true")
-		c.awaitLine("Balancing pauses.*moves of somebody else")
+		c.awaitLine("Balancing pauses.*the balancer did not start")
 		c.awaitReplicas("uneven", counts{1: 6})
 		move(nil)
 		c.awaitPlacement("uneven", func(replicas, _ counts) bool { return replicas[2] >= 3 })
@@ -148,6 +148,7 @@ func TestSlowMovesNameTheRateThatLimitsThem(t *testing.T) {
 		c.set("leader.replication.throttled.rate", crawl, 1)
 		c.set("follower.replication.throttled.rate", crawl, 2)
 		c.set(enable, "true")
-		c.awaitLine("No move ends; broker 1 has leader.replication.throttled.rate=1000, which the balancer does not change")
+		c.awaitLine("No reassignment is finishing; broker 1 has leader.replication.throttled.rate=1000, " +
+			"which the balancer does not change")
 	})
 }

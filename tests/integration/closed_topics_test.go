@@ -359,7 +359,7 @@ func TestDeadLettersWaitForAClosedTopic(t *testing.T) {
 		r := startCopies(t)
 		r.createLetterTopic(closingKey, "there")
 		r.acknowledge(r.next(), reject)
-		r.b.AwaitOutput("dead letters of a share group wait", "dlq.g is closed")
+		r.b.AwaitOutput("dead letters of a share group are pending", "dlq.g is closed")
 		r.awaitLetterCounts(0, 0, 1)
 		resource := config.Resource{Kind: kmsg.ConfigResourceTypeTopic, Name: "dlq.g"}
 		rig.Must(t, config.Change(t.Context(), r.b.Client, resource, nil, []string{closingKey}))

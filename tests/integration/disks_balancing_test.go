@@ -140,9 +140,9 @@ func TestMoveThatFallsBehindIsReported(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		expectOutput(c.Rig, 1, "moves", "running")
 		check := c.produce("t", 2)
-		expectOutput(c.Rig, 1, "moves", "falls behind its producers.*raise gregor.balance.auto.rate")
-		expectOutput(c.Rig, 1, "doctor", `falls behind its producers.*: 2\. \[move-stuck`)
-		c.awaitLine("A move falls behind its producers.*gregor.balance.auto.rate")
+		expectOutput(c.Rig, 1, "moves", "more slowly than producers write.*raise gregor.balance.auto.rate")
+		expectOutput(c.Rig, 1, "doctor", `more slowly than producers write.*: 2\. \[move-stuck`)
+		c.awaitLine("A reassignment copies more slowly than producers write.*gregor.balance.auto.rate")
 		check()
 	})
 }

@@ -35,7 +35,8 @@ var wrongLines = map[string]wrongLine{
 	"log.dirs": wrongLine{values: []string{"date"}, firstStartDiffers: true}.
 		harmless("first.*wrong", "a new node may use any folder"),
 	"gregor.format.cluster.id": {values: []string{"5L6g3nShT-eMCtK--X86sw"}, cause: "cluster id|not formatted", firstStartDiffers: true},
-	"gregor.format.scram": wrongLine{values: []string{"name=admin => name=root"}, ofCluster: "refuses the user", firstStartDiffers: true}.
+	"gregor.format.scram": wrongLine{values: []string{"name=admin => name=root"}, ofCluster: "rejects the user",
+		firstStartDiffers: true}.
 		harmless("restart|follower|combined", "only the founder's first start creates users"),
 
 	"listeners": {values: []string{`:\d+$ => :21999`, `:\d+, => :21998,`}, cause: "nothing listens|connection refused"},
@@ -47,7 +48,8 @@ var wrongLines = map[string]wrongLine{
 	"inter.broker.listener.name":          {values: []string{"CLIENTS"}, cause: "(?i)listener.*clients|inter-broker communication"},
 	"controller.listener.names":           {values: []string{"BROKERS"}, cause: "inter.broker.listener.name must"},
 	"controller.quorum.bootstrap.servers": {values: []string{",.* => ", `:\d+ => :21999`}, firstStartDiffers: true},
-	"controller.quorum.auto.join.enable":  {values: []string{"false"}, cause: "no vote", firstStartDiffers: true},
+	"controller.quorum.auto.join.enable": {values: []string{"false"}, cause: "is not a voter",
+		firstStartDiffers: true},
 
 	"default.replication.factor": {values: []string{"2"}, firstStartDiffers: true},
 	"min.insync.replicas": wrongLine{values: []string{"1", "3"}, ofCluster: "min.insync.replicas=2 in the file has no effect", firstStartDiffers: true}.

@@ -256,9 +256,9 @@ func TestInitializedNodeTakesOnlyACompleteRevisedLogin(t *testing.T) {
 			}
 		}
 		p.Edit(1, "listener.name.controller"+login+`"2";`) // from an old copy of the folder
-		p.Programs[1].AwaitOutput("has an older login")
+		p.Programs[1].AwaitOutput("outdated SASL credentials")
 		out, _ := p.Admin(cli.DoctorCommand())
-		if !strings.Contains(out, "has an older login") || strings.Contains(out, "new connections to") {
+		if !strings.Contains(out, "outdated SASL credentials") || strings.Contains(out, "new connections to") {
 			t.Errorf("want only the outdated file:\n%s", out)
 		}
 	})

@@ -161,7 +161,7 @@ func TestMirrorCopiesASecuredClusterAndSwitchesBothWays(t *testing.T) {
 		standby.mirror("run --source other --dry-run", 0, `t +1 +3 +create.*Nothing was changed`)
 		standby.mirror("run --source itself", 1, `same cluster id`)
 		standby.mirror("run typo --source other", 1, `no topic "typo"`)
-		standby.mirror("status", 1, `no closed copy`)
+		standby.mirror("status", 1, `no mirrored topics`)
 		log, stop := standby.follow("")
 		standby.awaitContent("t", "1 1:b 4:c 6")
 		standby.awaitCommitted("g", 2)

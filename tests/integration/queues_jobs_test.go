@@ -93,7 +93,7 @@ func TestQueueThatFinishesNothingIsFound(t *testing.T) {
 		c.leave("x")
 		c.wantDoctor("")
 		time.Sleep(16 * time.Minute)
-		c.wantDoctor("has finished none for 16m")
+		c.wantDoctor("none has finished for 16m")
 	})
 }
 

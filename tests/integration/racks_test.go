@@ -150,7 +150,7 @@ func TestRackOutageIsOneFinding(t *testing.T) {
 	}{
 		"down": {func(c rackCluster) { c.Kill(c.nodes["a"]...) }, `rack a: its 3 brokers \(1, 2, 3\) are down.*\[rack-down\]`},
 		"isolated": {func(c rackCluster) { cut(c, c.nodes["a"], slices.Concat(c.nodes["b"], c.nodes["c"])) },
-			`rack a: .*do not reach the active controller in rack [bc].*\[rack-cut\]`},
+			`rack a: .*cannot reach the active controller in rack [bc].*\[rack-cut\]`},
 		"a and b": {func(c rackCluster) { cut(c, c.nodes["a"], c.nodes["b"]) }, `rack [ab]: .* rack [ab]\..*\[rack-cut\]`},
 		"b and c": {func(c rackCluster) { cut(c, c.nodes["b"], c.nodes["c"]) }, `rack [bc]: .* rack [bc]\..*\[rack-cut\]`},
 		"a and c": {func(c rackCluster) { cut(c, c.nodes["a"], c.nodes["c"]) }, `rack [ac]: .* rack [ac]\..*\[rack-cut\]`},

@@ -278,7 +278,7 @@ func TestUndeleteEndsWithPurgeOrTime(t *testing.T) {
 		c.Stop(2)
 		c.run("delete now later --purge", "later: deleted")
 		c.refused("delete later --purge", "UNKNOWN_TOPIC")
-		c.refused("undelete now", "no such deleted topic")
+		c.refused("undelete now", "no deleted topic has this name")
 		c.Restart(2, 3)
 		c.awaitFolders(1, "-delete", 1)
 		c.awaitFolders(2, "-delete", 1)
@@ -286,7 +286,7 @@ func TestUndeleteEndsWithPurgeOrTime(t *testing.T) {
 		c.awaitFolders(1, "-delete", 0)
 		c.awaitFolders(2, "-delete", 0)
 		c.awaitFolders(2, "-stray", 0)
-		c.refused("undelete expires", "no such deleted topic")
+		c.refused("undelete expires", "no deleted topic has this name")
 	})
 }
 

@@ -30,7 +30,7 @@ func deletedTopics(t *c) {
 	for _, run := range []struct {
 		software node.Software
 		reason   string
-	}{{t.home.Light(), "brokers are Apache Kafka"}, {t.ours, "no such deleted topic|has no log"}} {
+	}{{t.home.Light(), "brokers are Apache Kafka"}, {t.ours, "no deleted topic has this name|has no log"}} {
 		k.stop(s)
 		s.Become(run.software)
 		t.check(s.Start("log.segment.delete.delay.ms=0", "log.initial.task.delay.ms=5000"))

@@ -22,7 +22,7 @@ import (
 )
 
 // ErrNoAnswer means that a response lacks something that the request has named.
-var ErrNoAnswer = errors.New("the broker did not answer for it")
+var ErrNoAnswer = errors.New("the broker's response omits it")
 
 // PartitionError returns an error that names the partition, or nil if err is nil.
 func PartitionError(tp ids.TopicPartition, err error) error {

@@ -46,7 +46,8 @@ func (e ClosedError) Error() string {
 		return fmt.Sprintf("topic %s refuses producers with POLICY_VIOLATION, as it does while it is restored or mirrored: "+
 			"an administrator can see the cause with 'gregor topic describe %[1]s'", e.Topic)
 	case extensions.FromBackup:
-		return fmt.Sprintf("topic %s is closed while it is restored from a backup: wait for 'gregor restore', or run it again if it has ended", e.Topic)
+		return fmt.Sprintf("topic %s is closed while it is restored from a backup: wait for 'gregor restore', "+
+			"or run it again if it has exited", e.Topic)
 	}
 	return fmt.Sprintf("topic %s is closed, because it has %s: write to the cluster that it copies, or open it with 'gregor mirror promote'",
 		e.Topic, prop.GregorMirrorSource)

@@ -22,7 +22,7 @@ func newClusterUnregisterCommand(o *Options) *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			question := ""
 			if force {
-				question = "Remove broker " + strings.Join(args, ", ") + ", and give up the records that only it has?"
+				question = "Remove broker " + strings.Join(args, ", ") + ", and lose the records that exist only there?"
 			}
 			return unregisterEach(cmd, o, args, "broker", question, func(ctx context.Context, cl *kgo.Client, id int32) error {
 				if !force {

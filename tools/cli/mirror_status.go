@@ -95,7 +95,8 @@ func checkMirrorStatus(list []mirror.TopicStatus, names []string) error {
 		}
 	}
 	if len(list) == 0 {
-		return errors.New("this cluster has no closed copy; 'gregor mirror run' makes them, and a promotion opens them")
+		return errors.New("this cluster has no mirrored topics; 'gregor mirror run' creates them, " +
+			"and promoted topics are not listed")
 	}
 	stuck := 0
 	for _, t := range list {

@@ -25,7 +25,7 @@ After a permanent deletion, only the same schema or an import gets that id again
 		d := &schema.Deletion{Subject: args[0], Permanent: *permanent, DryRun: command.DryRun(cmd)}
 		if cmd.Flags().Changed("version") {
 			if d.Only, err = schema.ParseVersion(*version); err != nil || *version == "" {
-				return human.Usage("--version %q: write a number from 1 on, or latest", *version)
+				return human.Usage("--version %q: write a number of 1 or more, or latest", *version)
 			}
 		}
 		return showFromRegistry(cmd, o, func(ctx context.Context, r *schema.Registry) ([]*schema.Deletion, error) {

@@ -54,7 +54,7 @@ id gregor-redrive-GROUP.`,
 				return human.AsUsage(err)
 			}
 			if cmd.Flags().Changed("count") && r.Count < 1 {
-				return human.Usage("--count %d: write a number from 1 on", r.Count)
+				return human.Usage("--count %d: write a number of 1 or more", r.Count)
 			}
 			if cmd.Flags().Changed("key") {
 				r.Filter.Key = &key

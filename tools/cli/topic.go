@@ -54,7 +54,7 @@ func newTopicGrowCommand(o *Options, named cobra.PositionalArgs, complete cobra.
 		Example: "  gregor topic add-partitions orders --to 24 -b broker:9092", ValidArgsFunction: complete,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if to < 1 {
-				return human.Usage("say with --to how many partitions the topic is to have")
+				return human.Usage("specify the new partition count with --to")
 			}
 			var grown []string
 			defer func() { warnOfOrderedGroups(cmd, o, grown) }()

@@ -48,7 +48,7 @@ If several topics have or had the name, choose one with --id.`,
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&purge, "purge", false, "keep no records, so that the topic cannot return")
+	cmd.Flags().BoolVar(&purge, "purge", false, "delete the records at once, so that the topic cannot be undeleted")
 	cmd.Flags().StringVar(&id, "id", "", "with --purge: `id` of the topic, if several have or had the name")
 	return command.Acts(cmd)
 }

@@ -61,7 +61,8 @@ also needs DELETE, and an open transaction needs READ on __transaction_state.`,
 	}
 	cmd.Flags().StringVar(&choice.ID, "id", "", "`id` of the topic, if several deleted topics had the name")
 	cmd.Flags().StringVar(&choice.As, "as", "", "new `name` for the topic, if its own is taken")
-	cmd.Flags().BoolVar(&choice.Replace, "replace", false, "delete the topic that has taken the name, in the same step; it can return with --as")
+	cmd.Flags().BoolVar(&choice.Replace, "replace", false,
+		"delete the topic that has taken the name, in the same step; it can be undeleted with --as")
 	command.Previews(cmd, "bring the topic back")
 	cmd.Flags().BoolVar(&acceptLoss, "accept-loss", false, "continue although the plan shows that records may be lost")
 	return cmd
@@ -89,7 +90,8 @@ func printUndeletion(t io.Writer, list []*topic.Undeletion) {
 			fmt.Fprintln(t, "-", loss)
 		}
 		if u.Replaces != "" {
-			fmt.Fprintf(t, "- the topic that has the name now: it is deleted, and can return with 'gregor topic undelete %s --id %s --as NEW-NAME'\n", human.Text(u.As), u.Replaces)
+			fmt.Fprintf(t, "- the topic that has the name now: it is deleted, and can be recovered with "+
+				"'gregor topic undelete %s --id %s --as NEW-NAME'\n", human.Text(u.As), u.Replaces)
 		}
 		if u.As != u.Topic {
 			fmt.Fprintf(t, "- the protection by the ACLs of %s: those of %s decide who can read the records\n", human.Text(u.Topic), human.Text(u.As))
@@ -99,6 +101,6 @@ func printUndeletion(t io.Writer, list []*topic.Undeletion) {
 	if u.Result == topic.ResultUndeleted {
 		fmt.Fprintf(t, "%s: %s\n", human.Text(u.As), topic.ResultUndeleted)
 	} else {
-		fmt.Fprintf(t, "The topic is still deleted. With --execute it returns as %s.\n", human.Text(u.As))
+		fmt.Fprintf(t, "The topic is still deleted. With --execute it is recovered as %s.\n", human.Text(u.As))
 	}
 }

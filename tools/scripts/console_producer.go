@@ -105,7 +105,7 @@ func (c *call) producerSettings(p map[string]string) (_ produce.Settings, err er
 		if text, ok := p[property]; ok {
 			n, bad := strconv.ParseInt(strings.TrimSpace(text), 10, 64)
 			if otherwise = n; bad != nil || n < 0 {
-				err = fmt.Errorf("Invalid value %s for configuration %s: write a number from 0 on", text, property)
+				err = fmt.Errorf("Invalid value %s for configuration %s: write a number of 0 or more", text, property)
 			}
 		}
 		return int(min(max(c.number(option, otherwise), 0), math.MaxInt32))

@@ -107,7 +107,8 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (c *call) serve() (err error) {
 	defer func() { // net/http would only close the connection
 		if bug := recover(); bug != nil {
-			c.Logger.Error("A request to the schema registry has found a bug", zap.Any("panic", bug), zap.Stack("stack"))
+			c.Logger.Error("A schema registry request hit a bug; please report it", zap.Any("panic", bug),
+				zap.Stack("stack"))
 			err = statusError(http.StatusInternalServerError)
 		}
 	}()

@@ -103,7 +103,7 @@ var (
 		"requests cannot be decoded", "Update the client's library, and check the proxies between the client and the node")
 	Unacknowledged = declare("acks-0-failed", closed, Info, repeated,
 		"records with acks=0 are rejected, and the producer gets no error", "Fix the error, and use acks=all")
-	OffsetDeleted = declare("offset-deleted", "A consumer asks for records that are deleted", Info, loss,
+	OffsetDeleted = declare("offset-deleted", "A consumer requested deleted records", Info, loss,
 		"records were deleted before a consumer read them",
 		"The broker's log names the partition. Raise the topic's retention, or make the consumer faster")
 	// Doctor finds these in the usage of clients, which tells the applications of one address apart.

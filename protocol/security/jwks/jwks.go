@@ -148,7 +148,7 @@ func (k *Keys) refresh(ctx context.Context, first chan<- error) {
 	for k.wait(ctx, k.interval(failures)) {
 		err := k.fetch(ctx)
 		if err == nil && failures > 0 {
-			k.o.Logger.Info("The identity provider gives its keys again")
+			k.o.Logger.Info("The identity provider's keys are available again")
 		}
 		if failures++; err == nil {
 			failures = 0

@@ -169,13 +169,14 @@ func (c *tokenCache) record(token string, err error, now time.Time) {
 	}
 	if err != nil {
 		if c.failures++; c.failures == 1 && c.log != nil {
-			c.log.Warn("Cannot get a valid access token; the present one stays in use until it expires", zap.Error(err), zap.Time("expires", c.expires))
+			c.log.Warn("Cannot get a valid access token; the current one remains in use until it expires",
+				zap.Error(err), zap.Time("expires", c.expires))
 		}
 		c.next = now.Add(c.rules.retry(c.failures))
 		return
 	}
 	if c.failures > 0 && c.log != nil {
-		c.log.Info("The identity provider gives access tokens again", zap.Time("expires", expires))
+		c.log.Info("The identity provider is issuing access tokens again", zap.Time("expires", expires))
 	}
 	c.failures, c.next = 0, now.Add(max(c.rules.minPeriod, minRenewal))
 	if !expires.IsZero() {

@@ -22,11 +22,13 @@ import (
 
 // The ERROR lines of tiered storage end with the cure for their cause.
 const (
-	tierLacksCluster  = `fails, and is tried again\. .*: check that (the topic __remote_log_metadata has leaders|most controllers run)`
-	tierLacksStore    = `fails, and is tried again\. .*: check the store's address`
-	tierSeesDamage    = `fails, and is tried again\. .*: an object is damaged or missing.*corrupt batch in remote storage|Finding the copies of local segments fails`
-	tierHasWrongStore = `fails, and is tried again\. .*(gregor-owners|fautls/)`
-	tierLacksDisk     = `fails, and is tried again\. .*: check the log directory`
+	tierLacksCluster = `fails, and will be retried\. .*: ` +
+		`check that (the topic __remote_log_metadata has leaders|a majority of the controllers is running)`
+	tierLacksStore = `fails, and will be retried\. .*: check the store's address`
+	tierSeesDamage = `fails, and will be retried\. .*: ` +
+		`an object is damaged or missing.*corrupt batch in remote storage|Finding the copies of local segments fails`
+	tierHasWrongStore = `fails, and will be retried\. .*(gregor-owners|fautls/)`
+	tierLacksDisk     = `fails, and will be retried\. .*: check the log directory`
 )
 
 const storeKey, storeURL = "gregor.remote.storage.url", "s3://bucket/faults"

@@ -188,9 +188,10 @@ func TestDoctorFindsWhatIsWrong(t *testing.T) {
 		want   string
 	}{
 		{[]string{"advertised.listeners=PLAINTEXT://127.0.0.1:1"}, "", 1, `^broker 1 advertises 127.0.0.1:1: nothing listens on port 1. .* set advertised.listeners of the broker`},
-		{nil, client("b"), 1, `the client logs in, but the port requires no login`},
-		{login, "", 1, `the broker requires a login, and the client has none. Set .* sasl.mechanism=PLAIN`},
-		{login, client("wrong"), 1, `the broker refuses the user or the password`},
+		{nil, client("b"), 1, `the client uses SASL, but the listener does not`},
+		{login, "", 1,
+			`the broker requires SASL authentication, but the client has no credentials. Set .* sasl.mechanism=PLAIN`},
+		{login, client("wrong"), 1, `the broker rejects the username or password`},
 		{login, client("b"), 0, `^Nothing is wrong`},
 	} {
 		b := rig.StartBroker(t, c.server...)

@@ -68,11 +68,11 @@ func TestConnectionErrorsNameTheCure(t *testing.T) {
 		{plain.Addresses(1).Controller, "", `port of a controller`},
 		{web.Listener.Addr().String(), "", `not a Kafka broker`},
 		{plain.Addr(1), "security.protocol=SSL" + trust, `the port is plaintext`},
-		{plain.Addr(1), "security.protocol=SASL_PLAINTEXT" + login, `requires no login`},
+		{plain.Addr(1), "security.protocol=SASL_PLAINTEXT" + login, `uses SASL, but the listener does not`},
 		{secure.Addr(1), "", `the port expects TLS`},
 		{secure.Addr(1), "security.protocol=SSL", `ssl.truststore.location`},
-		{secure.Addr(1), "security.protocol=SSL" + trust, `requires a login.*SCRAM-SHA-256`},
-		{secure.Addr(1), "security.protocol=SASL_SSL" + trust + login, `refuses the user or the password`},
+		{secure.Addr(1), "security.protocol=SSL" + trust, `requires SASL.*SCRAM-SHA-256`},
+		{secure.Addr(1), "security.protocol=SASL_SSL" + trust + login, `rejects the username or password`},
 	} {
 		file := saveText(t, filepath.Join(t.TempDir(), "client.properties"), c.properties)
 		runProgram(t, nil, nil, "produce", "t", "-b", c.address, "--command-config", file).want(1, `^$`, `^gregor: .*`+c.want+`.*\n$`)

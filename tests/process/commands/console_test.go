@@ -199,7 +199,7 @@ func (n *securedNode) checkQuota(t *testing.T, tab *consoleTab, user string) {
 	for i, deadline := 0, time.Now().Add(time.Minute); time.Now().Before(deadline); i++ {
 		job := jobAddress.FindStringSubmatch(tab.open("/new-topic", "name", "limited-"+strconv.Itoa(i)))[1]
 		page := tab.open(job, "confirm", "")
-		for ; strings.Contains(page, "It goes on if you leave") && time.Now().Before(deadline); page = tab.open(job) {
+		for ; strings.Contains(page, "It continues if you leave") && time.Now().Before(deadline); page = tab.open(job) {
 			time.Sleep(20 * time.Millisecond)
 		}
 		if strings.Contains(page, "THROTTLING_QUOTA_EXCEEDED") {
@@ -239,7 +239,7 @@ func TestConsoleOfANodeWithLogins(t *testing.T) {
 		t.Errorf("bob sees the topic:\n%s", page)
 	}
 	bob.expect("Not allowed", "/topics/payroll")
-	bob.expect("no longer kept", jobAddress.FindStringSubmatch(preview)[1])
+	bob.expect("result has expired", jobAddress.FindStringSubmatch(preview)[1])
 	n.setPassword(t, "bob", "another-secret")
 	tab().await("Log out", "/login", "name", "bob", "secret", "another-secret")
 	bob.await("Kafka user", "/overview/findings") // by a refused connection, or by the regular verification
@@ -291,7 +291,8 @@ func checkCommandWithLogins(t *testing.T, n *securedNode, first *consoleTab) {
 	if p.AwaitExit(0); !json.Valid([]byte(p.Stdout.String())) {
 		t.Errorf("-o json prints %s", &p.Stdout)
 	}
-	if out := rig.Launch(t, "console", "-b", n.Address, "--login").AwaitExit(1); !strings.Contains(out, "has no logins: use a listener with SASL") {
+	if out := rig.Launch(t, "console", "-b", n.Address, "--login").AwaitExit(1); !strings.Contains(out,
+		"has no authentication: use") {
 		t.Error(out)
 	}
 }

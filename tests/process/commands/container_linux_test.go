@@ -32,7 +32,7 @@ func TestSecondSignalAfterTheShutdownOfAContainer(t *testing.T) {
 		p.AwaitOutput("Kafka Server started")
 
 		p.Send(syscall.SIGTERM)
-		p.AwaitOutput("Waiting until clients have found the other brokers")
+		p.AwaitOutput("Waiting for clients to discover the other brokers")
 		time.Sleep(500 * time.Millisecond) // an earlier signal would count as a copy of the first one
 		p.Send(second)
 		if all := p.AwaitExit(0); strings.Contains(all, "without a clean shutdown") {

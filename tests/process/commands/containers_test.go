@@ -104,7 +104,7 @@ func TestServicesOfASecuredClusterWithPublishedPorts(t *testing.T) {
 	admin.await("<h2>5 problems", "/overview/findings") // four certificates expire soon, and only one node has an audit log
 
 	brokers[1].Send(syscall.SIGTERM) // it must not wait for the console's connections
-	if log := brokers[1].AwaitExit(0); strings.Contains(log, "not answered") {
+	if log := brokers[1].AwaitExit(0); strings.Contains(log, "still in flight") {
 		t.Error(log)
 	}
 	admin.await("broker-fenced", "/overview/findings")

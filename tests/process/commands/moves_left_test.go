@@ -36,7 +36,8 @@ func TestMovesThatACommandLeaves(t *testing.T) {
 		m.wantReplicas("a", `^\[3 1\]$`)
 		m.wantThrottles(`^$`)
 	}
-	m.run("cluster drain 1 2 3 --execute").want(1, `Nothing was changed.\n$`, `(?s)such as a-0: it needs a broker.*1 move nevertheless, add --partial`)
+	m.run("cluster drain 1 2 3 --execute").want(1, `Nothing was changed.\n$`,
+		`(?s)such as a-0: its replication factor.*1 move nevertheless, add --partial`)
 	unchanged()
 	if out := m.run("logdir list").want(0, "", "").stdout; strings.Contains(out, "cordoned") {
 		t.Errorf("a refused drain has cordoned a broker:\n%s", out)

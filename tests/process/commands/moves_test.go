@@ -313,7 +313,7 @@ func TestMoveCommandsRefuseAndReportErrors(t *testing.T) {
 	m.run("topic set-replicas three 2").want(0, `2 replicas instead of 3`, `acks=all will fail`)
 	m.run("topic set-replicas three 4").want(1, `^$`, `the cluster has 3`)
 	m.run("cluster drain 9").want(1, `^$`, `broker 9 is not registered`)
-	m.run("cluster drain 1 2 3 --execute").want(1, `three-0 +it needs a broker`, `cannot be moved as needed`)
+	m.run("cluster drain 1 2 3 --execute").want(1, `three-0 +its replication factor`, `cannot be moved as needed`)
 	m.run("cluster balance --throttle 100Mb").want(2, `^$`, `bytes, not bits`)
 
 	for _, c := range []struct {

@@ -102,7 +102,8 @@ func TestCommandsLeaveACutOffBroker(t *testing.T) {
 	if all := describe.AwaitExit(0); !strings.Contains(all, "reaches no controller") || !regexp.MustCompile(`\n0 +[23] `).MatchString(all) {
 		t.Errorf("topic describe prints:\n%s", all)
 	}
-	if all := doctor.AwaitExit(1); !strings.Contains(all, "this broker reaches no controller") || strings.Contains(all, "[no-controller]") {
+	if all := doctor.AwaitExit(1); !strings.Contains(all, "this broker cannot reach a controller") ||
+		strings.Contains(all, "[no-controller]") {
 		t.Errorf("doctor prints:\n%s", all)
 	}
 }

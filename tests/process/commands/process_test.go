@@ -32,7 +32,7 @@ func TestStopsWhileItStarts(t *testing.T) {
 	p := rig.Launch(t, "server", rig.Formatted(t, "process.roles=broker", "listeners=PLAINTEXT://127.0.0.1:0"))
 	p.AwaitOutput("Listener")
 	p.Send(syscall.SIGTERM)
-	if all := p.AwaitExit(0); !strings.Contains(all, "Stopped before the start was over") {
+	if all := p.AwaitExit(0); !strings.Contains(all, "Stopped during startup") {
 		t.Error(all)
 	}
 }

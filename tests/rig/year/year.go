@@ -13,7 +13,7 @@ import (
 	"github.com/gregorbroker/gregor/tools/setup"
 )
 
-const loginRefused = "refuses the user or the password"
+const loginRefused = "rejects the username or password"
 
 // Live runs the year in an empty folder, and leaves the nodes and the applications running. It returns the
 // administrator's file, with which the caller checks the records.
@@ -125,7 +125,7 @@ func (s *site) rotateAuthority(certificates string) {
 	s.init(r)
 	s.rollOut(r, setup.AuthorityFile)
 	s.complete(r)
-	backup.wantRefusal(r, "does not know the authority")
+	backup.wantRefusal(r, "does not trust the certificate")
 	for _, folder := range []string{"prod", "prod/clients/app", s.cluster.Nodes[0].Folder()} {
 		if bytes.Contains(s.read(folder, setup.AuthorityFile), old) {
 			s.Fatalf("%s still trusts the old authority", folder)

@@ -66,14 +66,17 @@ func Explain(ctx context.Context, d *conn.Dialer, address string, err error) (pr
 	case !usesTLS && speaksTLS(ctx, d, address):
 		return "the port expects TLS, but the client does not use it", "Set security.protocol=SSL or SASL_SSL in the client's properties, and ssl.truststore.location"
 	case errors.Is(err, kerr.SaslAuthenticationFailed):
-		return "the broker refuses the user or the password", "Correct username and password in sasl.jaas.config, and create the user if it is new"
+		return "the broker rejects the username or password",
+			"Correct username and password in sasl.jaas.config, and create the user if it is new"
 	case errors.Is(err, kerr.IllegalSaslState):
-		return "the client logs in, but the port requires no login", "Set security.protocol=PLAINTEXT or SSL in the client's properties"
+		return "the client uses SASL, but the listener does not",
+			"Set security.protocol=PLAINTEXT or SSL in the client's properties"
 	case errors.Is(err, kerr.UnsupportedSaslMechanism):
 		return cause(err), fmt.Sprintf("Check that port %s is for clients and not for other nodes, "+
 			"or set sasl.mechanism to one that the broker accepts", port)
 	case (errors.As(err, &slow) && slow.Timeout() || errors.Is(err, context.DeadlineExceeded)) && errors.Is(err, ErrAccepted):
-		return fmt.Sprintf("the port accepts connections, but does not answer within %v", d.Timeout), "Correct the port if this is no Kafka broker; otherwise read the broker's log"
+		return fmt.Sprintf("the port accepts connections, but does not answer within %v", d.Timeout),
+			"Correct the port if this is not a Kafka broker; otherwise read the broker's log"
 	case errors.As(err, &slow) && slow.Timeout(), errors.Is(err, context.DeadlineExceeded):
 		return fmt.Sprintf("there is no answer within %v", d.Timeout), firewallCure
 	}
@@ -81,7 +84,9 @@ func Explain(ctx context.Context, d *conn.Dialer, address string, err error) (pr
 		return problem, cure
 	}
 	if mechanisms := mechanisms(ctx, d, address); len(mechanisms) > 0 {
-		return "the broker requires a login, and the client has none", "Set security.protocol=SASL_PLAINTEXT or SASL_SSL, sasl.mechanism=" + strings.Join(mechanisms, " or ") + ", and sasl.jaas.config"
+		return "the broker requires SASL authentication, but the client has no credentials",
+			"Set security.protocol=SASL_PLAINTEXT or SASL_SSL, sasl.mechanism=" +
+				strings.Join(mechanisms, " or ") + ", and sasl.jaas.config"
 	}
 	if errors.Is(err, conn.ErrFrameSize) || errors.As(err, new(tls.RecordHeaderError)) {
 		return "a server listens there, but it is not a Kafka broker", "Correct the port"
@@ -99,13 +104,15 @@ func explainTLS(host string, err error) (problem, cure string) {
 	var invalid x509.CertificateInvalidError
 	switch {
 	case errors.As(err, &unknown):
-		return "the client does not know the authority that signed the broker's certificate", "Add the authority's certificate to ssl.truststore.location"
+		return "the client does not trust the certificate authority (CA) that signed the broker's certificate",
+			"Add the CA certificate to ssl.truststore.location"
 	case errors.As(err, &name):
 		return fmt.Sprintf("the broker's certificate is for %s, not for %s", names(name.Certificate), host), "Connect to a name in the certificate, or add this name to it"
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
 		return fmt.Sprintf("the broker's certificate is valid from %s to %s only", day(invalid.Cert.NotBefore), day(invalid.Cert.NotAfter)), "Renew the certificate, or correct this machine's clock"
 	case strings.Contains(err.Error(), "tls: certificate required"), strings.Contains(err.Error(), "tls: bad certificate"), strings.Contains(err.Error(), "tls: unknown certificate authority"):
-		return "the broker requires a client certificate that it accepts", "Set ssl.keystore.location to a certificate that the broker's trust store knows"
+		return "the broker requires a client certificate that it accepts",
+			"Set ssl.keystore.location to a certificate that the broker trusts"
 	}
 	return "", ""
 }

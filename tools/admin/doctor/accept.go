@@ -57,7 +57,7 @@ func (r *Report) noteUnknownState(rule string) {
 	if nearest := configs.NearestOf(names, strings.ToLower(state)); nearest != "" {
 		advice = "The most similar state is " + nearest
 	}
-	r.note("--accept "+rule, fmt.Sprintf("this accepts nothing, because doctor has no state %q", state), advice)
+	r.note("--accept "+rule, fmt.Sprintf("doctor has no state %q, so no finding is accepted", state), advice)
 }
 
 // setTopics records the topics that the last finding is about.

@@ -37,10 +37,11 @@ func TestAcceptHidesOnlyWhatIsNamed(t *testing.T) {
 
 func TestAcceptNotesAnUnknownState(t *testing.T) {
 	for rule, want := range map[string]string{
-		"rack-at-rsk:t": `--accept rack-at-rsk:t: this accepts nothing, because doctor has no state "rack-at-rsk". The most similar state is rack-at-risk.`,
-		"RACK_AT_RISK":  "The most similar state is rack-at-risk.",
-		"rack":          "Use the name in brackets at the end of a finding.",
-		"":              "Use the name in brackets at the end of a finding.",
+		"rack-at-rsk:t": `--accept rack-at-rsk:t: doctor has no state "rack-at-rsk", so no finding is accepted. ` +
+			`The most similar state is rack-at-risk.`,
+		"RACK_AT_RISK": "The most similar state is rack-at-risk.",
+		"rack":         "Use the name in brackets at the end of a finding.",
+		"":             "Use the name in brackets at the end of a finding.",
 	} {
 		r := &Report{Brokers: 1}
 		r.add(RackAtRisk, "rack a", "risk", "")

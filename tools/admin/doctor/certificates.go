@@ -71,7 +71,7 @@ func (e *examination) certificateChains(context.Context) {
 				"Add the root CA to the clients' trust store, or replace the root if it has expired")
 		case err != nil:
 			e.warn(where, "clients that trust only the root CA refuse the certificate, because "+err.Error(),
-				"Append the intermediate certificates to the broker's own in its key store")
+				"Append the intermediate certificates to the chain in the broker's key store")
 		}
 	}
 }

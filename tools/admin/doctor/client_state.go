@@ -46,7 +46,7 @@ func (r nodeChecks) clientState() {
 			state = ClientStateFull
 		}
 		if state == ClientStateFull && fullest.LastRefused != nil {
-			problem += fmt.Sprintf("; more were last refused to %v, which may not be the cause", fullest.LastRefused)
+			problem += fmt.Sprintf("; the client last rejected was %v, which may not be the cause", fullest.LastRefused)
 		}
 		r.addAt(state, locationOf(brokers...), problem,
 			table.fix+". If all are needed, add memory or raise gregor.client.state.max.bytes")
@@ -109,7 +109,8 @@ func (r nodeChecks) unreadReplies() {
 		}
 	}
 	for _, owner := range brokers.keys {
-		r.add(RepliesUnread, owner.String(), "its unread replies take much of the memory for replies on "+nameList(brokers.names[owner]),
+		r.add(RepliesUnread, owner.String(),
+			"its unread responses use much of the response memory on "+nameList(brokers.names[owner]),
 			"Find out why the application hangs or does not poll; at the limit its connections are closed")
 	}
 }

@@ -161,7 +161,7 @@ func (s *suspect) byteQuotaAdvice(brokers int, others []sample) string {
 	case !isProducer:
 		return "limit it with 'gregor quota set'"
 	case hitsOthers || !usage.IsExact(n.User):
-		return "give it a user of its own, so that a quota slows down no other producer"
+		return "give it its own user, so that a quota throttles only this producer"
 	}
 	perBroker := float64(counts[extensions.BytesIn]) / (judgedPeriods * usage.Period).Seconds() / float64(brokers)
 	return fmt.Sprintf("limit it to %d %% of its bytes: 'gregor quota set %s %s=%.0f' slows down all clients with these names",

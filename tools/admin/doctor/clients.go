@@ -126,7 +126,7 @@ func (r *clientChecks) judge() {
 	for _, o := range r.firstOffenders(throttled, "are throttled") {
 		r.warn(o.where(), "the brokers throttle it, because of a quota or a limit of their memory",
 			"See 'gregor top --sort throttled' and 'gregor quota list'. "+
-				"A pause that has begun outlasts its quota, unless the client reconnects")
+				"Removing a quota does not end a pause in progress, unless the client reconnects")
 	}
 }
 

@@ -182,7 +182,7 @@ func TestSlowProducerGetsAByteQuotaThatSparesOthers(t *testing.T) {
 	}{
 		{[2]string{"load", "load"}, "bulk", 500, "'gregor quota set --user bulk --client-id load producer_byte_rate=1500'"},
 		{[2]string{"load-1", "load-2"}, "shop", 500, "'gregor quota set --user bulk producer_byte_rate=1500'"},
-		{[2]string{"load-1", "load-2"}, "bulk", 500, "give it a user of its own"},
+		{[2]string{"load-1", "load-2"}, "bulk", 500, "give it its own user"},
 		{[2]string{"load", "load"}, "shop", 0, "limit it with 'gregor quota set'"},
 	} {
 		rows := []usage.Row{{UsageKey: usage.Key{User: c.otherUser, ClientID: "web", Address: "b"}, Counts: ext.UsageCounts{ext.Requests: 9, ext.ProduceRequests: 9}}}

@@ -19,7 +19,7 @@ const clocksCure = "Synchronize the clocks with NTP"
 func (r *Report) ownClock(controller int32, theirs, began time.Time) {
 	skew := max(began.Sub(theirs), time.Until(theirs))
 	if skew > maxSkew {
-		problem := fmt.Sprintf("its clock and the one of this machine differ by %v", skew.Round(time.Second))
+		problem := fmt.Sprintf("its clock differs from this machine's by %v", skew.Round(time.Second))
 		r.addAt(ClocksDiffer, atNode("controller", controller), problem, clocksCure)
 	}
 }

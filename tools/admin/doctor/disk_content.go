@@ -82,7 +82,8 @@ func shrinkAdvice(t topicSize, settings map[string]string) string {
 	case settings == nil || admin.IsInternalTopic(t.name):
 		return ""
 	case tiered.IsTiered(settings):
-		return fmt.Sprintf(". Or run '%s local.retention.ms=1000', which frees what the remote store has", set)
+		return fmt.Sprintf(". Or run '%s local.retention.ms=1000', which deletes local copies of uploaded segments",
+			set)
 	case !strings.Contains(settings[prop.CleanupPolicy.Name()], "delete"):
 		return fmt.Sprintf(". Retention does not apply to %s. Once there is some space, "+
 			"'%s segment.bytes=%d min.cleanable.dirty.ratio=0.1' compacts it sooner", name, set, segmentBytes)

@@ -64,7 +64,7 @@ func (r diskChecks) run(ctx context.Context) {
 		case isFull(d.UsableBytes, d.TotalBytes):
 			content, fix := r.diskContent(ctx, &d)
 			r.addAt(DiskFull, where, fmt.Sprintf("the disk of its log directory %s is full (%s), "+
-				"so the replicas in it take no records%s", d.Dir, free, content), fix)
+				"so its replicas reject writes%s", d.Dir, free, content), fix)
 		case logdir.IsNearlyFull(d.UsableBytes, d.TotalBytes):
 			content, fix := r.diskContent(ctx, &d)
 			r.addAt(DiskNearlyFull, where,
@@ -123,16 +123,17 @@ func (r diskChecks) missingRecords(where location, d *kmsg.DescribeLogDirsRespon
 	}
 	if damaged != nil {
 		r.addAt(RecordsDamaged, where, fmt.Sprintf("segment files in %s are damaged, so readers stop at %s", d.Dir, name(damaged)),
-			"No other replica has supplied a copy. Start those that are down. "+
+			"No other replica has supplied a copy. Start the brokers that are down. "+
 				"Otherwise stop the broker, run 'gregor check' on that directory, and see 'Damaged files' in docs/reference/recovery.md")
 	}
 	if list := byFinal[false]; list != nil {
 		r.addAt(RecordsMissing, where, fmt.Sprintf("segment files in %s were removed or shortened, so it lacks %s", d.Dir, name(list)),
-			"It copies them from another replica that runs and has them. "+
+			"The broker copies them from an online replica that has them. "+
 				"If that fails, stop the broker, run 'gregor check' on that directory, and see 'Missing files' in docs/reference/recovery.md")
 	}
 	if list := byFinal[true]; list != nil {
-		r.addAt(RecordsMissing, where, fmt.Sprintf("files were removed or replaced, and it went on without %s", name(list)),
+		r.addAt(RecordsMissing, where, fmt.Sprintf("files were removed or replaced, and it continued without %s",
+			name(list)),
 			fmt.Sprintf("Write the records again from their source or from stray folders of other brokers, then delete %s/%s", d.Dir, logdir.LossFile))
 	}
 }

@@ -104,14 +104,14 @@ func TestBootstrapAddressIsWrong(t *testing.T) {
 		dialer        *conn.Dialer
 		address, want string
 	}{
-		{plain, "broker", "this is no address of a broker"},
+		{plain, "broker", "this is not the address of a broker"},
 		{plain, "127.0.0.1:1", "nothing listens on port"},
 		{&conn.Dialer{Timeout: time.Second}, web.Listener.Addr().String(), "does not answer within 1s"},
 		{plain, answers{18: nil}.serve(t), "the broker closes the connection"},
 		{plain, secure.Listener.Addr().String(), "the port expects TLS"},
 		{plain, answers{18: versions(17), 17: login}.serve(t), "sasl.mechanism=SCRAM-SHA-256"},
 		{plain, answers{18: versions(17)}.serve(t), "the broker closes the connection"},
-		{withTLS, secure.Listener.Addr().String(), "does not know the authority"},
+		{withTLS, secure.Listener.Addr().String(), "does not trust the certificate"},
 		{withTLS, answers{18: versions(17)}.serve(t), "the port is plaintext"},
 	} {
 		if got := examine(c.dialer, c.address); !strings.Contains(got, c.want) || strings.Contains(got, "\n") {
@@ -124,7 +124,7 @@ func TestErrorsOfOtherLayers(t *testing.T) {
 	d := &conn.Dialer{Timeout: time.Second, Security: &conn.Security{Login: func(context.Context, net.Conn, string) (net.Conn, error) { return nil, nil }}}
 	for want, err := range map[string]error{
 		"the name 127.0.0.1 does not resolve": &net.DNSError{IsNotFound: true},
-		"refuses the user or the password":    fmt.Errorf("log in: %w", kerr.SaslAuthenticationFailed),
+		"rejects the username or password":    fmt.Errorf("log in: %w", kerr.SaslAuthenticationFailed),
 		"only [PLAIN]":                        fmt.Errorf("only [PLAIN]: %w", kerr.UnsupportedSaslMechanism),
 		"no answer within 1s":                 context.DeadlineExceeded,
 		"something else":                      errors.New("something else"),
@@ -169,7 +169,8 @@ func TestClusterIsWrong(t *testing.T) {
 			}
 		}
 	}
-	wants("older than Kafka 2.1", "broker 2 advertises 127.0.0.1:1: nothing listens", "controller 7: its clock and the one of this machine differ by 1h0m", "controller 8: it does not follow",
+	wants("older than Kafka 2.1", "broker 2 advertises 127.0.0.1:1: nothing listens",
+		"controller 7: its clock differs from this machine's by 1h0m", "controller 8: it does not follow",
 		"broker 3: it is fenced", "no broker leads 1 partition (orders), so", "not all replicas are in sync in 1 partition (orders)",
 		"no broker leads 1 partition (orders), although all replicas are online",
 		"producers with acks=all get NOT_ENOUGH_REPLICAS from 1 partition (orders)")

@@ -96,7 +96,7 @@ func (e *examination) visitBootstrap(ctx context.Context) {
 	}
 	attempts := askEach(e.Report, e.bootstrap, func(r *Report, address string) (a attempt) {
 		if _, _, a.err = net.SplitHostPort(address); a.err != nil {
-			r.add(NoConnection, address, "this is no address of a broker", "Write host:port")
+			r.add(NoConnection, address, "this is not the address of a broker", "Write host:port")
 		} else if a.visit, a.err = connect(ctx, e.dialer, address); a.err != nil {
 			r.noConnection(ctx, e.dialer, address, a.err)
 		}
@@ -205,7 +205,8 @@ func (r *Report) visitBroker(ctx context.Context, patient *conn.Dialer, first *v
 	if err != nil {
 		problem, cure := dial.Explain(ctx, d, address, err)
 		if local(b.Host) && !local(host(first.nc)) {
-			problem, cure = "clients look for this address on their own machine", "Set advertised.listeners of the broker to a name that clients can resolve"
+			problem, cure = "on a client, this address points to the client's own machine",
+				"Set advertised.listeners of the broker to a name that clients can resolve"
 		} else {
 			cure += ". If the address is wrong, set advertised.listeners of the broker"
 		}

@@ -83,7 +83,8 @@ func (s *standstill) judgePartition(p laggingPartition) verdict {
 		return explain(false, "it keeps rebalancing", describeCommand(s.laggingGroup)+" shows why. "+
 			"If a poll outlasts max.poll.interval.ms, raise that, or lower max.poll.records"+s.skipAdvice(p))
 	case !hasOwner:
-		return explain(false, "no member has this partition", describeCommand(s.laggingGroup)+" shows the assignment")
+		return explain(false, "this partition is not assigned to any member",
+			describeCommand(s.laggingGroup)+" shows the assignment")
 	}
 	owner := fmt.Sprintf("its owner (client id %s on %s)", m.Client, strings.TrimPrefix(m.Host, "/"))
 	restart := "read that consumer's log, and restart it" + s.skipAdvice(p)
@@ -93,7 +94,8 @@ func (s *standstill) judgePartition(p laggingPartition) verdict {
 	isUnusual := isSteady && isLong && p.Lag > 2*int64(p.Step)
 	switch {
 	case s.receivesWithoutCommits(m, p):
-		return explain(isUnusual, owner+" receives records, but commits none", "Unless it collects a batch, "+restart)
+		return explain(isUnusual, owner+" receives records, but commits none",
+			"Unless it is collecting a batch, "+restart)
 	case s.polls(m, p, owned):
 		return explain(false, owner+" still polls", "Unless it has paused on purpose, "+restart)
 	case s.commitsOtherPartitions(m):
@@ -106,7 +108,7 @@ func (s *standstill) problem(p laggingPartition) string {
 	text := fmt.Sprintf("it makes no progress, and %s: %v has stayed at offset %d for %v",
 		lagText(s.laggingGroup), partitionOf(p), p.Offset, wholeSeconds(p.StillMs))
 	if p.SpanMs > 0 {
-		text += fmt.Sprintf(", after it had moved at least every %v", max(wholeSeconds(int64(p.PauseMs)), time.Second))
+		text += fmt.Sprintf(", after advancing at least every %v", max(wholeSeconds(int64(p.PauseMs)), time.Second))
 	}
 	return text
 }

@@ -27,7 +27,8 @@ func (r queueChecks) hungWorkers() {
 	}
 	if expiries >= minExpiries {
 		r.add(LocksExpire, "share group "+r.group,
-			fmt.Sprintf("the locks of a partition have expired %d times, so jobs run again; its members may get whole batches", expiries),
+			fmt.Sprintf("the locks of a partition have expired %d times, so jobs run again; "+
+				"its members may be receiving whole batches", expiries),
 			fmt.Sprintf("Run 'gregor share create %s TOPIC', so that a member gets at most max.poll.records, "+
 				"and lower that until a poll is done within the lock. "+
 				"If one job outlasts the lock, add --job-timeout", r.group))

@@ -101,7 +101,7 @@ func (r nodeChecks) strayControllers() {
 			}
 			known = append(known, *l.Answered)
 			r.addAt(ControllerWithoutVote, atNode("controller", *l.Answered),
-				"it runs at "+l.Address+", but does not reach the quorum through its controller.quorum.bootstrap.servers",
+				"it runs at "+l.Address+", but cannot reach the quorum through its controller.quorum.bootstrap.servers",
 				"Correct that key, its login or its cluster id; its log has the error")
 		}
 	}

@@ -99,18 +99,19 @@ func (r *Report) addMirrorProblem(p mirrorProblem, topics []mirror.TopicStatus) 
 
 // mirrorProblemOf returns no text for a healthy copy.
 func mirrorProblemOf(t mirror.TopicStatus) mirrorProblem {
-	const seeStatus = "Remove that cause; 'gregor mirror status' shows each topic"
+	const seeStatus = "Fix that cause; 'gregor mirror status' shows each topic"
 	problem := func(state State, text, fix string) mirrorProblem { return mirrorProblem{state, t.Source, text, fix} }
 	switch {
 	case t.State == mirror.Switching:
-		return problem(SwitchUnfinished, "producers and mirrors are refused, because a switch is not finished", "Wait for the command, or repeat it")
+		return problem(SwitchUnfinished, "producers and mirrors are rejected, because a switchover is incomplete",
+			"Wait for the command, or repeat it")
 	case t.State == mirror.Closed:
 		return problem("", "closed, and no mirror has reported, as after a planned switch", "'gregor mirror run' copies the new records")
 	case t.State == mirror.Silent:
-		return problem(MirrorSilent, "no mirror copies any more",
+		return problem(MirrorSilent, "the mirror is no longer copying",
 			"Start 'gregor mirror run' and read its log. If the source is lost, run 'gregor mirror promote --failover'")
 	case t.IsSourceLost:
-		return problem(MirrorStopped, "the source may have been installed again",
+		return problem(MirrorStopped, "the source may have been reinstalled",
 			"Delete nothing. Keep the clients away from the source, and fail over")
 	case t.State == mirror.Stopped:
 		return problem(MirrorStopped, "the mirror has stopped partitions", seeStatus)
@@ -124,7 +125,8 @@ func mirrorProblemOf(t mirror.TopicStatus) mirrorProblem {
 	case t.HasMoved && t.NeedsAction():
 		return problem(MirrorBehind, "moved here, but the mirror would miss a producer that still writes to the source", seeStatus)
 	case t.State == mirror.OffsetsBehind:
-		return problem(MirrorBehind, "the offsets of groups are old or missing, so applications would repeat much after a failover", seeStatus)
+		return problem(MirrorBehind,
+			"group offsets are stale or missing, so consumers would reprocess many records after a failover", seeStatus)
 	case t.NeedsAction():
 		return problem(MirrorBehind, "the mirror does not keep up with the source, so a failover would lose its latest changes", seeStatus)
 	case t.State == mirror.Copying && t.LagSeconds < 0:
@@ -144,6 +146,7 @@ func mirrorDetails(t mirror.TopicStatus) string {
 	if t.OffsetsAgeSeconds > mirror.MaxLag.Seconds() {
 		parts = append(parts, fmt.Sprintf("offsets %v old", time.Duration(t.OffsetsAgeSeconds)*time.Second))
 	}
-	cause := cmp.Or(t.Problem, t.OffsetsProblem, "the mirror names no cause, so it or its link may be too slow")
+	cause := cmp.Or(t.Problem, t.OffsetsProblem,
+		"the mirror reports no error, so the mirror or its network link may be too slow")
 	return strings.Join(append(parts, cause), "; ")
 }

@@ -45,12 +45,14 @@ func mirrorFails(p *examined) {
 	p.hasNote("[]")
 
 	p.report(`"completeAt":NOW,"offsetsAt":EARLIER,"offsetsProblem":"a transaction is open"`, "a", "b")
-	p.has(`^\[2 copies of cluster east \(a, b\): the offsets of groups are old[^[]*offsets 20m0s old; a transaction is open[^[]*\[mirror-behind]]$`, MirrorBehind)
+	p.has(`^\[2 copies of cluster east \(a, b\): group offsets are stale[^[]*offsets 20m0s old; `+
+		`a transaction is open[^[]*\[mirror-behind]]$`, MirrorBehind)
 	p.report(`"completeAt":EARLIER,"noGroups":true`, "a")
 	p.report(`"completeAt":NOW,"stopped":1,"problem":"partition 0: it has diverged"`, "b")
-	p.has(`\(a: 20m0s behind; the mirror names no cause.*\(b: partition 0: it has diverged`, MirrorBehind, MirrorStopped)
+	p.has(`\(a: 20m0s behind; the mirror reports no error.*\(b: partition 0: it has diverged`, MirrorBehind,
+		MirrorStopped)
 	p.report(`"time":PAST,"completeAt":PAST`, "a", "b")
-	p.has(`no mirror copies any more \(a: 1h\w+ behind`, MirrorSilent)
+	p.has(`the mirror is no longer copying \(a: 1h\w+ behind`, MirrorSilent)
 
 	p.run(ConfigCommand, "unset topic a gregor.mirror.source")
 	p.report(`"movedFrom":"east/id","lag":3`, "a")

@@ -75,7 +75,8 @@ func (e *examination) slowMoves(ctx context.Context) {
 	for k := range mover.FallingBehind(ctx, look(), look) {
 		slow.add(k.Topic, state.Moving[k].Adding)
 	}
-	slow.report(e.Report, MoveStuck, "the move of %s falls behind its producers", "Raise its throttle as 'gregor cluster moves' says, or check the disks and the network of these brokers")
+	slow.report(e.Report, MoveStuck, "the reassignment of %s copies more slowly than producers write",
+		"Raise its throttle as 'gregor cluster moves' says, or check the disks and the network of these brokers")
 }
 
 // throttleKeys are the keys of a broker's rate and of the replicas of a topic to which it applies (KIP-73).

@@ -86,12 +86,12 @@ func (r *controllerChecks) report() {
 			"If no broker answers, start the brokers, or read their logs")
 	case !r.hasFollower:
 	case knowsLeader && mayMissLeader:
-		r.skip("the quorum", "the active controller has given no report; give doctor the addresses of all controllers")
+		r.skip("the quorum", "the active controller sent no report; give doctor the addresses of all controllers")
 	case len(r.nodes) == 0:
 		r.note("controllers", "no controller at the given addresses is active", "Give doctor the addresses of all controllers. "+lostQuorumCure)
 	default:
 		r.noController(nil, nil)
-		r.note("controllers", "doctor has an answer from "+r.answering(), "Look at the others first")
+		r.note("controllers", "doctor has an answer from "+r.answering(), "Check the other controllers first")
 	}
 	r.nameDownControllers()
 	for i, n := range r.nodes { // a removed controller stays registered

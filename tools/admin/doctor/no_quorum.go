@@ -15,7 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-const lostQuorumCure = `If most controllers have lost their disks or addresses, run gregor quorum recover (see "When things are lost" in the guide)`
+const lostQuorumCure = `If most controllers have lost their disks or addresses, ` +
+	`run gregor quorum recover (see "Disaster recovery" in the guide)`
 
 // findController looks for a broker that reaches the active controller. It opens its own connection, because a broker without
 // a controller holds the request, and the other checks could not use the connection.
@@ -34,7 +35,8 @@ func findController(ctx context.Context, d *conn.Dialer, first *visit) dial.Cont
 // leaveCutOff reports that the first broker reaches no controller, although the one at `via` does. It returns a visit
 // of that one, which has the present metadata, and closes the visit that it does not return.
 func (r *Report) leaveCutOff(ctx context.Context, d *conn.Dialer, first *visit, via string) *visit {
-	r.add(BrokerImpaired, first.address, "this broker reaches no controller, but "+via+" does; its metadata may be outdated, and other replicas take its partitions",
+	r.add(BrokerImpaired, first.address, "this broker cannot reach a controller, but "+via+" can; "+
+		"its metadata may be stale, and its partitions fail over to other replicas",
 		"Repair the network, the names or the certificates between it and the controllers; its log has the error")
 	v, err := connect(ctx, d, via)
 	if !r.answered("the present metadata", err) {
@@ -54,7 +56,7 @@ func (r *Report) noController(err error, controllers []string) {
 	if err != nil && !errors.Is(err, context.DeadlineExceeded) {
 		problem += fmt.Sprintf(" (%v)", err)
 	}
-	cure := "Start the majority of the controllers"
+	cure := "Start a majority of the controllers"
 	if len(controllers) > 0 {
 		cure += " (" + strings.Join(controllers, ", ") + ")"
 	}
@@ -87,7 +89,8 @@ func (r nodeChecks) blameRefusals() {
 	}
 	for i, f := range r.Findings {
 		if f.State == NoController {
-			r.Findings[i].Cure = "Controllers are running, but the nodes do not accept each other: fix the findings about certificates and refused nodes"
+			r.Findings[i].Cure = "Controllers are running, but the nodes reject each other's connections: " +
+				"fix the findings about certificates and refused nodes"
 		}
 	}
 }

@@ -113,13 +113,15 @@ func (r *Report) partitions(ctx context.Context, v *visit, adding moves) {
 	leaderless.report(r, NoLeader, "no broker leads %s, so clients can neither write nor read there",
 		"'gregor cluster unregister ID --force' ends the wait for a broker that is lost. Start or repair the brokers that have the replicas")
 	unelected.report(r, NoLeader, "no broker leads %s, although all replicas are online",
-		"The log of the active controller says what the election waits for. If that lasts, 'gregor cluster elect-leaders --unclean' "+
+		"The active controller's log says what blocks the election. If this persists, "+
+			"'gregor cluster elect-leaders --unclean' "+
 			"elects one of the replicas, and may lose records. They are on these brokers")
 	behind.report(r, UnderReplicated, "not all replicas are in sync in %s", behind.catchUpCure(running))
 	removed.report(r, UnderReplicated, "replicas of %s are on brokers that are not registered", "Replace them with 'gregor cluster drain ID --execute', or start new brokers with these ids")
 	refusing.report(r, UnderMinISR, "producers with acks=all get NOT_ENOUGH_REPLICAS from %s",
 		"Lower min.insync.replicas only if records may be lost. "+refusing.catchUpCure(running))
-	stuck.report(r, MoveStuck, "the move of %s cannot end, because a new replica is offline", "Cancel it with 'gregor cluster moves TOPIC --cancel', or start or repair these brokers")
+	stuck.report(r, MoveStuck, "the reassignment of %s cannot finish, because a new replica is offline",
+		"Cancel it with 'gregor cluster moves TOPIC --cancel', or start or repair these brokers")
 }
 
 // awaited returns the replicas that can give a partition a leader again. No election waits for a broker that is unregistered,

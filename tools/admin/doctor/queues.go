@@ -95,7 +95,9 @@ func (r queueChecks) deadLetters() {
 	}
 	if letters > 0 {
 		waited := (time.Duration(waitedMs) * time.Millisecond).Round(time.Second)
-		r.add(DeadLettersWait, "share group "+r.group, fmt.Sprintf("%s, for %v now (%s)", human.Count(int(letters), "dead letter waits", "dead letters wait"), waited, cmp.Or(cause, "their topic does not answer")),
+		r.add(DeadLettersWait, "share group "+r.group, fmt.Sprintf("%s, for %v now (%s)",
+			human.Count(int(letters), "dead letter waits", "dead letters wait"), waited,
+			cmp.Or(cause, "the dead-letter topic does not respond")),
 			"Make the group's dead-letter topic writable; the brokers then write them")
 	}
 }
@@ -119,8 +121,10 @@ func (r queueChecks) discardedJobs(now time.Time) {
 		counts = append(counts, fmt.Sprintf("%d %s", givenUp[cause], cause))
 	}
 	r.add(JobsDiscarded, "share group "+r.group,
-		fmt.Sprintf("it gave up a job without a dead letter %v ago (given up so far: %s)", max(0, ago).Round(time.Second), strings.Join(counts, ", ")),
-		fmt.Sprintf("Keep such jobs with 'gregor share create %s TOPIC --dead-letter-topic dlq.TOPIC'. The leaders' logs name offsets", r.group))
+		fmt.Sprintf("it discarded a job without a dead letter %v ago (discarded so far: %s)",
+			max(0, ago).Round(time.Second), strings.Join(counts, ", ")),
+		fmt.Sprintf("Keep such jobs with 'gregor share create %s TOPIC --dead-letter-topic dlq.TOPIC'. "+
+			"The leaders' logs list the offsets", r.group))
 }
 
 // standstill reports a share group with stopped jobs, or with a partition that finishes none.
@@ -140,6 +144,7 @@ func (r queueChecks) standstill() {
 		r.add(QueueStandsStill, "share group "+r.group, "a partition has reached its limit of waiting jobs, so later jobs wait even if they are due",
 			"Spread the scheduled jobs over more partitions, or send those for the far future to a topic of their own. The limit is highest without an order or a delay, and when all brokers are upgraded")
 	} else if still > maxStill {
-		r.add(QueueStandsStill, "share group "+r.group, fmt.Sprintf("a partition has begun jobs, but has finished none for %v", still.Round(time.Minute)), fix)
+		r.add(QueueStandsStill, "share group "+r.group, fmt.Sprintf("a partition has jobs in progress, "+
+			"but none has finished for %v", still.Round(time.Minute)), fix)
 	}
 }

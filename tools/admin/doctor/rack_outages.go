@@ -63,7 +63,7 @@ func (e *examination) absentRack(ctx context.Context, rack string, brokers []mem
 		f.Cure = example.Cure
 	case e.mostAnswer(ctx, brokers):
 		f.State, f.Cure = RackCut, cutCure
-		f.Problem = all + " are fenced, because they run but do not reach the active controller"
+		f.Problem = all + " are running, but fenced, because they cannot reach the active controller"
 		if other := e.racks[e.activeController]; other != "" {
 			f.Problem += " in rack " + other
 		}

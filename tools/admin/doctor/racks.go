@@ -122,7 +122,7 @@ func (e *examination) noteBootstrapRack() {
 	isElsewhere := func(address string) bool { return rackAt[address] != rack }
 	if len(e.bootstrap) > 1 && rack != "" && !slices.ContainsFunc(e.bootstrap, isElsewhere) {
 		e.note("bootstrap.servers", "all its brokers are in rack "+rack+", so a new client cannot connect while that rack is down",
-			"Name a broker of each rack")
+			"List a broker from each rack")
 	}
 }
 

@@ -20,7 +20,7 @@ func racksFail(p *examined) {
 	for _, id := range []int{3, 4} {
 		p.must(p.c.Cut(id, p.c.IDs()[4]))
 	}
-	p.has(`rack b: .* do not reach the active controller`, RackCut, BrokerFenced)
+	p.has(`rack b: .* cannot reach the active controller`, RackCut, BrokerFenced)
 	p.must(p.c.Kill(3, 4))
 	p.has(`rack b: its 2 brokers \(3, 4\) are down`, RackDown, BrokerFenced)
 }

@@ -80,17 +80,19 @@ func registryProblems(h extensions.RegistryHealth) (out []Finding) {
 	}
 	if h.Unreadable != "" {
 		add(RegistryBehind, "it cannot read _schemas to its end, so it refuses changes and does not know new ids: "+h.Unreadable,
-			"Give that topic a leader that this broker reaches and may read from")
+			"Make sure that the topic has a leader, and that this broker can reach and read it")
 	}
 	if h.Unwritable != "" {
-		add(RegistryCannotWrite, "it refuses changes: "+h.Unwritable, "Remove that cause; existing schemas are still served")
+		add(RegistryCannotWrite, "it refuses changes: "+h.Unwritable,
+			"Fix that cause; existing schemas are still served")
 	}
 	if h.Skipped > 0 {
 		add(SchemasSkipped, fmt.Sprintf("it skips %s of _schemas, the first at offset %d", human.Count(h.Skipped, "invalid record", "invalid records"), h.FirstSkipped),
 			"The broker's log has the reasons. Register missing schemas again, and let only registries write to that topic")
 	}
 	if h.LostID != 0 {
-		add(SchemasLost, fmt.Sprintf("_schemas lacks ids up to %d that were given out, so their records cannot be decoded", h.LostID),
+		add(SchemasLost,
+			fmt.Sprintf("_schemas lacks ids up to %d that were assigned, so their records cannot be decoded", h.LostID),
 			"Undelete or restore that topic, or import the schemas with their ids")
 	}
 	return out

@@ -76,7 +76,8 @@ func (e *examination) remoteStorage(ctx context.Context) {
 		e.compareStores(byStore)
 	}
 	for _, id := range slices.Sorted(maps.Keys(kept)) {
-		e.add(RemoteKept, "topic "+kept[id], fmt.Sprintf("the store keeps segments of its id %s, because the metadata has neither the topic nor its deletion", id),
+		e.add(RemoteKept, "topic "+kept[id], fmt.Sprintf("remote segments with its id %s are kept, "+
+			"because the metadata has no record of the topic or its deletion", id),
 			"Run gregor restore in another cluster, or remove the objects if the topic was deleted")
 	}
 }
@@ -150,21 +151,24 @@ func (r *Report) tieredReplicas(ctx context.Context, v *visit, own []ids.TopicPa
 	}
 	if failing != nil {
 		r.addAt(StoreFailing, where, fmt.Sprintf("remote storage fails for %s: %s", partitionsText(failing), cause),
-			"The broker tries again; until then its disk fills up, and consumers of old records wait")
+			"The broker keeps retrying; meanwhile its disk fills up, and reads of old records block")
 	}
 	if gaps != nil {
-		problem := fmt.Sprintf("consumers stop before %d offsets of %s, which neither the disk nor a known remote segment has",
+		problem := fmt.Sprintf("consumers stop before %d offsets of %s, "+
+			"which are neither on disk nor in a known remote segment",
 			missing, partitionNames(gaps))
-		r.addAt(RemoteGap, where, problem, "If another replica is whole and in sync, stop this broker, "+
+		r.addAt(RemoteGap, where, problem, "If another replica is complete and in sync, stop this broker, "+
 			"move the partition's folder out of its log directory, and start the broker. "+
 			"Otherwise find the offsets with gregor check --store, and recover them with gregor restore")
 	}
 	if hidden != nil {
-		r.addAt(RemoteGap, where, "the store has records that nobody can read, because their offsets are used again in "+partitionNames(hidden),
+		r.addAt(RemoteGap, where,
+			"remote storage has unreadable records, because their offsets were reused in "+partitionNames(hidden),
 			"List the segments with gregor check --store, move them to another store, and restore them in another cluster")
 	}
 	if behind != nil {
-		r.addAt(CopyBehind, where, fmt.Sprintf("%s of %s wait for their copy to remote storage, and stay on the disk", human.Bytes(bytes), partitionsText(behind)),
+		r.addAt(CopyBehind, where, fmt.Sprintf("%s of %s are waiting for upload to remote storage, and remain on disk",
+			human.Bytes(bytes), partitionsText(behind)),
 			fmt.Sprintf("Repair the store, end open transactions, or raise %s", prop.RemoteLogManagerCopyMaxBytesPerSecond))
 	}
 	return err

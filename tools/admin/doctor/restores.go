@@ -26,7 +26,7 @@ func (e *examination) restores(ctx context.Context) {
 	for _, name := range names {
 		if admin.IsRestoring(configs[name]) {
 			e.add(RestoreUnfinished, "topic "+name, "it refuses producers, because its restore from a backup is not finished",
-				"Wait for 'gregor restore --from', or run it again if it has ended")
+				"Wait for 'gregor restore --from', or run it again if it has exited")
 		}
 	}
 }

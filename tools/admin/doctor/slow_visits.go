@@ -53,7 +53,7 @@ func (e *examination) avoidSlowBrokers(ctx context.Context) {
 			continue
 		}
 		e.avoided = append(e.avoided, impaired[at])
-		e.skip(fmt.Sprintf("settings, groups and clients of broker %d", v.broker), "it answers too slowly")
+		e.skip(fmt.Sprintf("settings, groups and clients of broker %d", v.broker), "it responds too slowly")
 		if e.search.Silent == nil {
 			e.search.Silent = map[string]bool{}
 		}

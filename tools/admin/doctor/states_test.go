@@ -310,7 +310,7 @@ func controllersStop(p *examined) {
 	p.has("")
 	p.must(p.c.Stop(4))
 	p.must(p.c.AdvanceClock(time.Hour))
-	p.has(`differ by (1h|59m).*controller 4: it does not follow`, ClocksDiffer, ControllerBehind)
+	p.has(`this machine's by (1h|59m).*controller 4: it does not follow`, ClocksDiffer, ControllerBehind)
 	p.must(p.c.Kill(2, 3))
 	p.dialer.Timeout = time.Second
 	p.has("", NoController)
@@ -439,7 +439,7 @@ func jobIsDiscarded(p *examined) {
 	p.must(p.cl.ProduceSync(p.ctx, job).FirstErr())
 	p.produce(p.cl, "t", 1)
 	p.must(p.client(kgo.ShareGroup("g"), kgo.ConsumeTopics("t")).PollFetches(p.ctx).Err())
-	p.has("given up so far: 1 bad-time", JobsDiscarded)
+	p.has("discarded so far: 1 bad-time", JobsDiscarded)
 }
 
 func locksExpire(p *examined) {
@@ -614,7 +614,7 @@ func topicIsLost(p *examined) {
 	for _, r := range catalog.Recovered(seg, true, 0) {
 		p.must(p.cl.ProduceSync(p.ctx, &kgo.Record{Topic: ids.RemoteMetadataTopic, Value: r.AppendTo(nil)}).FirstErr())
 	}
-	p.has(`topic lost.*neither the topic nor its deletion`, RemoteKept)
+	p.has(`topic lost.*no record of the topic or its deletion`, RemoteKept)
 	p.must(os.Remove(object))
 	p.has("")
 }

@@ -44,11 +44,12 @@ func (e *examination) transactions(ctx context.Context) {
 		case t.MarkersWait(e.now):
 			e.add(TransactionStuck, where, fmt.Sprintf("the markers of its transaction have waited for %v (%s), which %s",
 				e.now.Sub(time.UnixMilli(t.MarkersSinceMs)).Round(time.Second), t.MarkersCause, blocks),
-				fmt.Sprintf("Give these partitions a leader that broker %d can reach, and enough replicas in sync; it then ends by itself", t.Coordinator))
+				fmt.Sprintf("The transaction completes once these partitions have enough in-sync replicas and a "+
+					"leader that broker %d can reach", t.Coordinator))
 		case len(held) == 0 || open <= maxIdle || e.now.Sub(time.UnixMilli(t.LastWriteMs)) <= maxIdle:
 		case strings.HasPrefix(t.State, "Prepare"):
 			e.add(TransactionStuck, where, fmt.Sprintf("its transaction is in the state %s after %v, and %s", t.State, open, blocks),
-				"Give these partitions a leader and enough replicas in sync; it then ends by itself")
+				"The transaction completes once these partitions have a leader and enough in-sync replicas")
 		default:
 			e.add(TransactionStuck, where, fmt.Sprintf("its transaction has been open for %v, writes nothing, and %s", open, blocks),
 				fmt.Sprintf("Restart its producer, abort it with 'gregor txn abort', or wait for its timeout of %v", time.Duration(t.TimeoutMs)*time.Millisecond))

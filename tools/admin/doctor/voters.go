@@ -35,8 +35,9 @@ func (r *Report) voters(ctx context.Context, first *visit, brokers []*visit, res
 		switch {
 		case !isSilent(v):
 		case successor >= 0:
-			r.addAt(ControllerWithoutVote, where, "it runs with another metadata directory than the one that has the vote, so its disk was replaced; "+reserve,
-				fmt.Sprintf("Run 'gregor quorum add %d', which gives the vote to the new disk", v.ReplicaID))
+			r.addAt(ControllerWithoutVote, where,
+				"its metadata directory is not the one registered as a voter, so its disk was replaced; "+reserve,
+				fmt.Sprintf("Run 'gregor quorum add %d', which registers the new disk as the voter", v.ReplicaID))
 		default:
 			r.addAt(ControllerBehind, where, "it does not follow the active controller; "+reserve,
 				fmt.Sprintf("Start it, or read its log; run 'gregor quorum remove %d' if it is gone for good", v.ReplicaID), v.ReplicaID)
@@ -103,8 +104,9 @@ func (r nodeChecks) explainAutoJoin() {
 		joins := n.Settings[prop.ControllerQuorumAutoJoinEnable.Name()] == "true"
 		for i, f := range r.Findings {
 			if joins && f.State == ControllerWithoutVote && f.Where == nodeName(n.Node, false) {
-				r.Findings[i].Cure = fmt.Sprintf("Wait, because it joins by itself after its start; its log says what delays that. "+
-					"If it was removed since then, stop it or run 'gregor quorum add %d'", n.Node)
+				r.Findings[i].Cure = fmt.Sprintf(
+					"Wait: it joins automatically after startup, and its log explains any delay. "+
+						"If it was removed since then, stop it or run 'gregor quorum add %d'", n.Node)
 			}
 		}
 	}
@@ -115,10 +117,10 @@ func (r *Report) lacksVote(ctx context.Context, first *visit, brokers []*visit, 
 	if i := slices.IndexFunc(brokers, func(v *visit) bool { return v.broker == id }); i >= 0 {
 		key := prop.ProcessRoles.Name()
 		if strings.Contains(r.brokerConfigs(ctx, brokers[i], "roles of the brokers", key)[key], "controller") {
-			return "it has the controller role, but no vote"
+			return "it has the controller role, but is not a voter"
 		}
 	} else if first.registered != nil && !slices.Contains(first.registered, id) {
-		return "it copies the metadata log, but has no vote and is not a registered broker"
+		return "it replicates the metadata log, but is neither a voter nor a registered broker"
 	}
 	return ""
 }

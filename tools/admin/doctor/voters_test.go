@@ -30,7 +30,8 @@ func controllersLoseVotes(p *examined) {
 	p.start(gregortest.ClusterOptions{Nodes: 3})
 	p.has("")
 	p.removeVoter(3)
-	p.has(`controller 3: it has the controller role, but no vote; the quorum has 2 of 2 voters, and stops if one more fails.*'gregor quorum add 3'`, ControllerWithoutVote)
+	p.has(`controller 3: it has the controller role, but is not a voter; the quorum has 2 of 2 voters, `+
+		`and stops if one more fails.*'gregor quorum add 3'`, ControllerWithoutVote)
 	p.must(p.c.Close())
 
 	p.start(gregortest.ClusterOptions{Nodes: 1, Controllers: 3, Properties: map[string]string{"controller.quorum.auto.join.enable": "false"}})
@@ -41,7 +42,7 @@ func controllersLoseVotes(p *examined) {
 	p.must(p.c.Restart(4))
 	p.has(`controller 4: .*its disk was replaced.*'gregor quorum add 4'`, ControllerWithoutVote)
 	p.removeVoter(4)
-	p.has(`controller 4: it copies the metadata log`, ControllerWithoutVote)
+	p.has(`controller 4: it replicates the metadata log`, ControllerWithoutVote)
 	p.must(p.c.Stop(4))
 	p.has(`the quorum has only 2 voters, and lacks 127`, ControllerBehind)
 }

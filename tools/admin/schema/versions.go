@@ -71,7 +71,7 @@ func ParseVersion(text string) (int, error) {
 	}
 	number, err := strconv.ParseUint(text, 10, 31)
 	if err != nil || number == 0 {
-		return 0, human.Usage("version %q: write a number from 1 on, or latest", text)
+		return 0, human.Usage("version %q: write a number of 1 or more, or latest", text)
 	}
 	return int(number), nil
 }

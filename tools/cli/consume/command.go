@@ -122,7 +122,7 @@ func (f *flags) runShare(cmd *cobra.Command, topics []string) error {
 	case given("group") || given("partition"):
 		return human.Usage("--share excludes --group and --partition, because the share group assigns the partitions")
 	case given("count") && f.count < 1:
-		return human.Usage("--count %d: write a number from 1 on", f.count)
+		return human.Usage("--count %d: write a number of 1 or more", f.count)
 	}
 	err := f.Run(func(cl *kgo.Client) error {
 		if err := checkTopics(cmd.Context(), cl, topics); err != nil {
@@ -161,7 +161,7 @@ func (f *flags) run(cmd *cobra.Command, topics []string) error {
 	case given("group") && f.group == "":
 		return human.Usage("--group: name a consumer group ('gregor group list' shows them)")
 	case slices.ContainsFunc(f.partitions, func(id int32) bool { return id < 0 }):
-		return human.Usage("--partition: write numbers from 0 on")
+		return human.Usage("--partition: write numbers of 0 or more")
 	case f.group != "" && f.follow && f.partitions != nil:
 		return human.Usage("with --group and --follow the group assigns the partitions; leave out --partition")
 	}

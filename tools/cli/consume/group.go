@@ -92,7 +92,7 @@ func (g *groupOffsets) start(p partition, log logOffsets) (offset int64, ok bool
 	case offset < 0:
 		return 0, false
 	case offset < log.start || offset > log.end && !g.committedOnly:
-		command.Notice("%v: the committed offset %d is not in the log, so the group goes on at --from", p, offset)
+		command.Notice("%v: the committed offset %d is not in the log, so the group continues at --from", p, offset)
 		return 0, false
 	}
 	return offset, true

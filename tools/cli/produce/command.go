@@ -159,7 +159,7 @@ func (f *flags) run(cmd *cobra.Command, topic string) error {
 	}
 	result := human.Result(settings.dryRun, "written")
 	if f.acks == "0" && !settings.dryRun {
-		result = "sent; with --acks 0 no broker says whether it has taken them"
+		result = "sent; with --acks 0 the brokers do not confirm delivery"
 	}
 	fmt.Fprintf(cmd.OutOrStdout(), "%s: %s %s\n", topic, human.Count(written, "record", "records"), result)
 	return err
@@ -201,7 +201,7 @@ func (f *flags) settings(cmd *cobra.Command, topic string) (Settings, error) {
 		return s, err
 	}
 	if s.Limit.Bytes, err = strconv.Atoi(strings.TrimSpace(text)); err != nil || s.Limit.Bytes < 1 {
-		return s, human.Usage("%s=%s: write a number of bytes from 1 on", s.Limit.Property, text)
+		return s, human.Usage("%s=%s: write a size of at least 1 byte", s.Limit.Property, text)
 	}
 	return s, nil
 }

@@ -28,7 +28,7 @@ func (f *flags) newParser(topic string, hasPartition bool) (*parser, error) {
 	case f.keepPartitions && (!isJSON || hasPartition):
 		return nil, human.Usage("--keep-partitions needs --input json, and excludes --partition")
 	case f.partition < 0:
-		return nil, human.Usage("--partition %d: write a number from 0 on", f.partition)
+		return nil, human.Usage("--partition %d: write a number of 0 or more", f.partition)
 	case f.null != "" && f.null == f.keySeparator:
 		return nil, human.Usage("--null must differ from --key-separator")
 	}

@@ -138,7 +138,7 @@ func serve(ctx context.Context, o node.Options, start startFunc, web *nodeConsol
 		web.close()
 	}
 	if ctx.Err() != nil && errors.Is(err, context.Cause(ctx)) {
-		log.Info("Stopped before the start was over")
+		log.Info("Stopped during startup")
 		return nil
 	}
 	if err != nil {

@@ -18,7 +18,7 @@ const addressHold = 5 * time.Second
 // wait for its connection timeout. A signal of stop ends the delay.
 func holdAddress(log *zap.Logger, cluster *image.Cluster, self ids.NodeID, stop []os.Signal) {
 	if os.Getpid() == 1 && hasSuccessor(cluster, self) {
-		log.Info("Waiting until clients have found the other brokers", zap.Duration("time", addressHold))
+		log.Info("Waiting for clients to discover the other brokers", zap.Duration("time", addressHold))
 		sleepUntilSignal(addressHold, stop)
 	}
 }

@@ -82,7 +82,7 @@ func runDevCluster(ctx context.Context, o devOptions) error {
 	case errors.As(err, &other):
 		return explainMismatch(other)
 	case err != nil && ctx.Err() != nil:
-		log.Info("Stopped before the start was over")
+		log.Info("Stopped during startup")
 		return nil
 	case err != nil:
 		return err

@@ -52,7 +52,8 @@ func (o devOptions) hostAndPort() (string, int, error) {
 		return "", 0, human.Usage("--listen %q: write host:port, such as localhost:9092", o.listen)
 	}
 	if host == "" {
-		return "", 0, human.Usage("--listen %q names no host: a development node has no authentication, so that the host is required", o.listen)
+		return "", 0, human.Usage("--listen %q names no host: a development node has no authentication, "+
+			"so the host is required", o.listen)
 	}
 	return host, int(port), nil
 }

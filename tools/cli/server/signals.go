@@ -39,7 +39,7 @@ func stopOnSignal(parent context.Context, log *zap.Logger, hangup chan<- os.Sign
 	signal.Ignore(syscall.SIGPIPE)
 	go func() {
 		if sig := watchSignals(stop, quit, done, log, cancel); sig != nil {
-			log.Warn("Second signal: ending at once without a clean shutdown", zap.Stringer("signal", sig))
+			log.Warn("Second signal: exiting immediately without a clean shutdown", zap.Stringer("signal", sig))
 			os.Exit(1)
 		}
 	}()

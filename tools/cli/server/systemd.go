@@ -49,7 +49,7 @@ func startUnderSystemd(ctx context.Context, start startFunc, o node.Options) (no
 	close(ended)
 	reporter.Wait() // a late report would replace the status below
 	if err != nil {
-		notifySystemd(o.Log, "STATUS=The start has not succeeded; the log has the reason")
+		notifySystemd(o.Log, "STATUS=Startup failed; see the log")
 		if os.Getenv("NOTIFY_SOCKET") != "" {
 			err = withSandboxHint(err, o.Config.AllDirs())
 		}

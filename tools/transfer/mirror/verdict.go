@@ -115,7 +115,7 @@ func statusOf(p *pair, r report, now time.Time) TopicStatus {
 		t.State, at = r.state(), r.Time // a fresh report must not add its own age to the lag
 	}
 	if t.State == Behind && t.Problem == "" {
-		t.Problem = "the mirror names no cause, so it or its link may be too slow"
+		t.Problem = "the mirror reports no error, so the mirror or its network link may be too slow"
 	}
 	if r.Time.IsZero() {
 		t.LagRecords = -1
