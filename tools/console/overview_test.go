@@ -115,3 +115,13 @@ func TestABrokerThatHangsLeavesTheOthersVisible(t *testing.T) {
 	}
 	b.await("/topics", "solo In sync 2 1 2 136 B")
 }
+
+func TestOverviewCountsInternalTopicsSeparately(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, gregortest.ClusterOptions{Topics: []gregortest.Topic{{Name: "t", Partitions: 3}},
+		Properties: map[string]string{"offsets.topic.num.partitions": "7"}})
+	cl := kafkaClient(t, c, "", kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"))
+	rig.Must(t, cl.ProduceSync(t.Context(), &kgo.Record{Topic: "t"}).FirstErr())
+	rig.Must(t, cl.PollFetches(t.Context()).Err()) // the group's coordinator now exists
+	open(t, c, "").await("/overview/totals", "Topics 1 plus 1 internal", "Partitions 3 plus 7 internal")
+}

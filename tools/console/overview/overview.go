@@ -17,7 +17,20 @@ import (
 	"github.com/gregorbroker/gregor/tools/console/web"
 )
 
-type totals struct{ topics, internal, partitions, underReplicated, leaderless int }
+// totals counts what the user may see. The fields topics and partitions exclude internal topics.
+type totals struct {
+	topics, internalTopics         int
+	partitions, internalPartitions int
+	underReplicated, leaderless    int
+}
+
+// internalNote returns the second line of a total, or "" if nothing is internal.
+func internalNote(internal int) string {
+	if internal == 0 {
+		return ""
+	}
+	return "plus " + web.Number(internal) + " internal"
+}
 
 func totalsPart(r *web.Request) templ.Component {
 	found, list, err := topic.Read(r.Context(), r.Client, nil)
@@ -27,11 +40,12 @@ func totalsPart(r *web.Request) templ.Component {
 	var sum totals // the findings name the errors of single partitions
 	for _, t := range list {
 		if t.Internal {
-			sum.internal++
+			sum.internalTopics++
+			sum.internalPartitions += len(t.Partitions)
 		} else {
 			sum.topics++
+			sum.partitions += len(t.Partitions)
 		}
-		sum.partitions += len(t.Partitions)
 		sum.underReplicated += t.UnderReplicated
 		sum.leaderless += t.Leaderless
 	}

@@ -683,19 +683,19 @@ func totalsView(sum totals) templ.Component {
 				}()
 			}
 			ctx = templ.InitializeContext(ctx)
-			templ_7745c5c3_Err = web.Stat("Topics", web.Number(sum.topics), "that you may see, and "+web.Number(sum.internal)+" internal").Render(ctx, templ_7745c5c3_Buffer)
+			templ_7745c5c3_Err = web.Stat("Topics", web.Number(sum.topics), internalNote(sum.internalTopics)).Render(ctx, templ_7745c5c3_Buffer)
 			if templ_7745c5c3_Err != nil {
 				return templ_7745c5c3_Err
 			}
-			templ_7745c5c3_Err = web.Stat("Partitions", web.Number(sum.partitions), "of these topics").Render(ctx, templ_7745c5c3_Buffer)
+			templ_7745c5c3_Err = web.Stat("Partitions", web.Number(sum.partitions), internalNote(sum.internalPartitions)).Render(ctx, templ_7745c5c3_Buffer)
 			if templ_7745c5c3_Err != nil {
 				return templ_7745c5c3_Err
 			}
-			templ_7745c5c3_Err = web.Stat("Under-replicated", web.Number(sum.underReplicated), "of these partitions").Render(ctx, templ_7745c5c3_Buffer)
+			templ_7745c5c3_Err = web.Stat("Under-replicated", web.Number(sum.underReplicated), "of all partitions").Render(ctx, templ_7745c5c3_Buffer)
 			if templ_7745c5c3_Err != nil {
 				return templ_7745c5c3_Err
 			}
-			templ_7745c5c3_Err = web.Stat("Without leader", web.Number(sum.leaderless), "of these partitions").Render(ctx, templ_7745c5c3_Buffer)
+			templ_7745c5c3_Err = web.Stat("Without leader", web.Number(sum.leaderless), "of all partitions").Render(ctx, templ_7745c5c3_Buffer)
 			if templ_7745c5c3_Err != nil {
 				return templ_7745c5c3_Err
 			}
