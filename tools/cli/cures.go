@@ -30,7 +30,21 @@ func WithCures(ctx context.Context, command string, err error) string {
 		cured := c.code.Message + ": " + c.text
 		pairs = append(pairs, c.code.Error()+" Authorization failed.", cured, c.code.Error(), cured) // CreateTopics adds these words
 	}
-	return PlainWords(ctx, strings.NewReplacer(pairs...).Replace(err.Error()))
+	return PlainWords(ctx, withListHints(strings.NewReplacer(pairs...).Replace(err.Error())))
+}
+
+// These match the lines that say only that a topic or group is unknown.
+var (
+	unknownTopic = lazyregexp.New(`(?m)(^|: )topic \S+: UNKNOWN_TOPIC_OR_PARTITION: This server [^.]*\.$`)
+	unknownGroup = lazyregexp.New(`(?m)(^|: )group \S+: GROUP_ID_NOT_FOUND: The group id does not exist\.$`)
+	unknownQueue = lazyregexp.New(`(?m)(^|: )share group \S+: GROUP_ID_NOT_FOUND: The group id does not exist\.$`)
+)
+
+// withListHints adds the command that lists the existing names to Kafka's texts for an unknown name.
+func withListHints(text string) string {
+	text = unknownTopic.ReplaceAllString(text, "$0 ('gregor topic list' shows the topics)")
+	text = unknownGroup.ReplaceAllString(text, "$0 ('gregor group list' shows the groups)")
+	return unknownQueue.ReplaceAllString(text, "$0 ('gregor share list' shows the share groups)")
 }
 
 // These match kgo's and Go's errors at the end of a line.

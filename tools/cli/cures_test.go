@@ -29,6 +29,14 @@ func TestWithCures(t *testing.T) {
 			"t-0: LEADER_NOT_AVAILABLE: the partition has no leader; 'gregor doctor' names the brokers to start\nt-1: a node did not answer in time; 'gregor doctor' names it"},
 		{"logdir list", errors.New("broker 3: read tcp [::1]:5->[::1]:9092: i/o timeout"),
 			"broker 3: the broker at [::1]:9092 does not answer; run 'gregor doctor', and read the broker's log"},
+		{"topic describe", fmt.Errorf("topic t: %w", kerr.UnknownTopicOrPartition),
+			"topic t: " + kerr.UnknownTopicOrPartition.Error() + " ('gregor topic list' shows the topics)"},
+		{"group reset", fmt.Errorf("t-7: %w", kerr.UnknownTopicOrPartition),
+			"t-7: " + kerr.UnknownTopicOrPartition.Error()},
+		{"group describe", fmt.Errorf("b:1: group g: %w", kerr.GroupIDNotFound),
+			"b:1: group g: " + kerr.GroupIDNotFound.Error() + " ('gregor group list' shows the groups)"},
+		{"share describe", fmt.Errorf("share group q: %w", kerr.GroupIDNotFound),
+			"share group q: " + kerr.GroupIDNotFound.Error() + " ('gregor share list' shows the share groups)"},
 		{"cluster drain", errors.New("t: unknown broker 7"), "t: unknown broker 7"},
 	} {
 		if got := WithCures(t.Context(), c.command, c.err); got != c.want {
