@@ -43,8 +43,8 @@ func newRootCommand() *cobra.Command {
 		Long: `Without a command, gregor runs a development node on localhost:9092, which is
 broker and controller. Only this machine can connect to it. Its data is in
 ./gregor-data, which is formatted if it is new. Metrics and readiness are at
-http://localhost:9094/metrics and /readyz, and the web console is at
-http://localhost:9080.
+http://localhost:9094/metrics and /readyz, the web console is at
+http://localhost:9080, and the schema registry at http://localhost:8081.
 
 With --nodes 3 it runs a cluster in this process. The brokers listen on 9092
 to 9094, and their metrics are on the next three ports.`,
