@@ -73,7 +73,7 @@ type Def struct {
 	Importance Importance
 	Mode       Mode // of broker keys; other keys can always be changed
 	Sensitive  bool // Type is Password
-	Internal   bool // DescribeConfigs returns it only if it is set
+	Internal   bool // DescribeConfigs returns it only if it is set, or on extensions.AllConfigsTag
 	// DynamicOnly: the key can only be set at run time, not in server.properties.
 	DynamicOnly bool
 	// Synonyms are the broker keys that determine the value. The first synonym that is set is used. The

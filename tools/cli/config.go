@@ -33,13 +33,17 @@ func ConfigCommand() *cobra.Command {
 				return err
 			}
 			ask := func(ctx context.Context, cl *kgo.Client) ([]config.Entry, error) {
-				entries, err := config.Describe(ctx, cl, of, all)
+				if all {
+					entries, err := config.DescribeWithHidden(ctx, cl, of)
+					return entries, configError(of, err)
+				}
+				entries, err := config.Describe(ctx, cl, of, false)
 				return entries, configError(of, err)
 			}
 			return Show(cmd, &o, ask, printConfigEntries)
 		},
 	}
-	show.Flags().BoolVarP(&all, "all", "a", false, "show defaults and the values of configuration files too")
+	show.Flags().BoolVarP(&all, "all", "a", false, "also show defaults and values from configuration files")
 	cmd := command.Group("config", "Configure topics, brokers, groups, loggers and client metrics",
 		`  gregor config show topic orders -b broker:9092
   gregor config set topic orders retention.ms=86400000

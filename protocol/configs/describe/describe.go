@@ -13,6 +13,7 @@ import (
 	"strconv"
 
 	"github.com/gregorbroker/gregor/protocol/configs"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/frame"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -90,6 +91,7 @@ type described = []kmsg.DescribeConfigsResponseResourceConfig
 
 func (n *Node) resource(q *kmsg.DescribeConfigsRequestResource, r *kmsg.DescribeConfigsRequest) (described, *refusal) {
 	e := &entries{synonyms: r.IncludeSynonyms, docs: r.IncludeDocumentation, layers: n.Layers}
+	e.internal = extensions.AllConfigsTag.In(&q.UnknownTags)
 	if len(q.ConfigNames) > 0 {
 		e.wanted = q.ConfigNames
 	}

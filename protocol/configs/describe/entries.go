@@ -14,11 +14,17 @@ type synonym = kmsg.DescribeConfigsResponseResourceConfigConfigSynonym
 type entries struct {
 	wanted         []string // nil = all keys
 	synonyms, docs bool
+	internal       bool // the request has extensions.AllConfigsTag
 	layers         *Layers
 	out            []kmsg.DescribeConfigsResponseResourceConfig
 }
 
 func (e *entries) wants(name string) bool { return e.wanted == nil || slices.Contains(e.wanted, name) }
+
+// omitsUnset reports whether a key is left out unless it is set.
+func (e *entries) omitsUnset(d *configs.Def) bool {
+	return d.DynamicOnly || d.Internal && !(e.internal && d.Acts)
+}
 
 // add appends a key. The source of its value is the source of the first synonym.
 func (e *entries) add(d *configs.Def, name string, value any, readOnly bool, synonyms []synonym) {
@@ -61,7 +67,7 @@ func (e *entries) overridden(kind configs.Kind, props map[string]string, default
 	values := defaults.Overlay(props)
 	for _, d := range configs.All(kind) {
 		raw, own := props[d.Name]
-		if d.Internal && !own || !e.wants(d.Name) {
+		if e.omitsUnset(d) && !own || !e.wants(d.Name) {
 			continue
 		}
 		value := values.Get(d.Name)
@@ -86,7 +92,7 @@ func (e *entries) overridden(kind configs.Kind, props map[string]string, default
 // wholeBroker adds all keys of the broker, including unknown ones that are set.
 func (e *entries) wholeBroker() {
 	for _, d := range configs.All(configs.Broker) {
-		if _, set := e.layers.Values.Raw(d.Name); (d.Internal || d.DynamicOnly) && !set || !e.wants(d.Name) {
+		if _, set := e.layers.Values.Raw(d.Name); e.omitsUnset(d) && !set || !e.wants(d.Name) {
 			continue
 		}
 		e.add(d, d.Name, e.layers.Values.Get(d.Name), d.Mode == configs.ReadOnly, e.brokerSynonyms(d.Name, d.Synonyms, d.Sensitive))

@@ -51,7 +51,19 @@ type Synonym struct {
 // the result contains only values that were set for the resource itself. If `all` is true, the result
 // also contains inherited and default values.
 func Describe(ctx context.Context, cl kmsg.Requestor, of Resource, all bool) ([]Entry, error) {
+	return describe(ctx, cl, of, describeRequest(of.Kind, []string{of.Name}, nil), all)
+}
+
+// DescribeWithHidden is Describe with all values. It adds the keys that gregor otherwise returns only if they are set,
+// such as its own. Apache Kafka and older versions of gregor ignore the request for them.
+func DescribeWithHidden(ctx context.Context, cl kmsg.Requestor, of Resource) ([]Entry, error) {
 	req := describeRequest(of.Kind, []string{of.Name}, nil)
+	extensions.AllConfigsTag.Set(&req.Resources[0].UnknownTags) // kgo drops the request's tags when it splits it
+	return describe(ctx, cl, of, req, true)
+}
+
+func describe(ctx context.Context, cl kmsg.Requestor, of Resource, req *kmsg.DescribeConfigsRequest,
+	all bool) ([]Entry, error) {
 	req.IncludeSynonyms = true
 	resp, err := req.RequestWith(ctx, cl)
 	if err != nil {
