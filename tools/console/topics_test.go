@@ -75,7 +75,7 @@ func TestDeletedTopicReturns(t *testing.T) {
 	b := open(t, startCluster(t, gregortest.ClusterOptions{Topics: []gregortest.Topic{{Name: "orders"}}}), "")
 	b.get("/topics").click("Recently deleted").has("No deleted topics to recover")
 	b.await("/topics/orders/delete", "On disk").confirm("confirm", "orders")
-	b.await("/deleted-topics", "orders").click("Undelete").submit("as", "again").has("returns as again").confirm()
+	b.await("/deleted-topics", "orders").click("Undelete").submit("as", "again").has("is recovered as again").confirm()
 	b.await("/topics", "again")
 }
 

@@ -287,7 +287,7 @@ func brokersStop(p *examined) {
 		p.Fatalf("the move has ended: %v, %v", moves, err)
 	}
 	p.must(p.c.Stop(3))
-	p.has(`move of 1 partition \(moving\) .*: 3\.`, BrokerFenced, MoveStuck)
+	p.has(`reassignment of 1 partition \(moving\) .*: 3\.`, BrokerFenced, MoveStuck)
 
 	p.create("lenient", "1", 1, 2)
 	p.create("strict", "3", 1, 2)
@@ -569,7 +569,7 @@ func storeFails(p *examined) {
 	for range 3 {
 		p.must(cl.ProduceSync(p.ctx, &kgo.Record{Topic: "t", Value: make([]byte, 600), Timestamp: time.Now().Add(-time.Hour)}).FirstErr())
 	}
-	p.has(`fails for 1 tiered partition \(t\): .*store.* 1.34 KB of 1 tiered partition \(t\) wait`, StoreFailing, CopyBehind)
+	p.has(`fails for 1 tiered partition \(t\): .*store.* 1.34 KB of 1 tiered partition \(t\) are waiting`, StoreFailing, CopyBehind)
 	p.run(ConfigCommand, "set topic t remote.copy.lag.ms=7200000")
 	p.has("") // no copy is due, so none fails or is late
 	p.run(ConfigCommand, "unset topic t remote.copy.lag.ms")
