@@ -95,7 +95,8 @@ func (c *RunningMoves) Run(ctx context.Context, cl *kgo.Client) ([]Move, error) 
 			out.Copied, out.Total = p.Copied, p.Total
 		}
 		if _, falls := behind[m.Key()]; falls && out.Problem == "" {
-			out.Problem = "it falls behind its producers. If the throttle is the limit: " + m.HowToSpeedUp()
+			out.Problem = "it copies more slowly than producers write. If the throttle is the limit: " +
+				m.HowToSpeedUp()
 		}
 		if list = append(list, out); m.ByBalancer {
 			automatic++
