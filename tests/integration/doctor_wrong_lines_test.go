@@ -48,7 +48,7 @@ var wrongLines = map[string]wrongLine{
 	"inter.broker.listener.name":          {values: []string{"CLIENTS"}, cause: "(?i)listener.*clients|inter-broker communication"},
 	"controller.listener.names":           {values: []string{"BROKERS"}, cause: "inter.broker.listener.name must"},
 	"controller.quorum.bootstrap.servers": {values: []string{",.* => ", `:\d+ => :21999`}, firstStartDiffers: true},
-	"controller.quorum.auto.join.enable": {values: []string{"false"}, cause: "is not a voter",
+	"controller.quorum.auto.join.enable": {values: []string{"false"}, cause: "(not|neither) a voter",
 		firstStartDiffers: true},
 
 	"default.replication.factor": {values: []string{"2"}, firstStartDiffers: true},
