@@ -31,7 +31,7 @@ func (closedTopicError) Is(target error) bool { return target == ErrClosedTopic 
 func (e closedTopicError) Error() string {
 	if e.source == extensions.FromBackup {
 		return fmt.Sprintf("The topic %s is closed while it is restored from a backup: "+
-			"wait for 'gregor restore', or run it again if it has ended.", e.topic)
+			"wait for 'gregor restore', or run it again if it has exited.", e.topic)
 	}
 	return fmt.Sprintf("The topic %s is closed, because it has gregor.mirror.source: "+
 		"write to the cluster that it copies, or open it with 'gregor mirror promote'.", e.topic)

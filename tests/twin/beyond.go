@@ -146,7 +146,7 @@ var beyond = []struct {
 		"A preferred replica leads two seconds after it has joined the ISR. Kafka waits up to leader.imbalance.check.interval.seconds.",
 		"AlterPartition is answered INELIGIBLE_REPLICA if it adds a replica whose log directory is offline. Kafka adds the replica.",
 		"A change of min.insync.replicas keeps the eligible leader replicas of partitions without a leader. In Kafka such a partition then needs an unclean election.",
-		"A leader that hears neither the controller nor its followers refuses clients, except for reads of committed records. Kafka goes on answering with what it has.",
+		"A leader that has lost contact with the controller and with its followers rejects requests, except for reads of committed records. Kafka goes on answering with what it has.",
 		"A broker that hears no controller [closes a connection](../internals/replication.md#clients-of-a-broker-that-is-cut-off) on which Metadata, FindCoordinator or InitProducerId is repeated. It does not name itself as the leader or coordinator of what it refuses to serve. Kafka keeps such clients.",
 		"A follower that does not hear its leader answers a consumer at its high watermark with NOT_LEADER_OR_FOLLOWER, if it is out of sync or hears no controller. Kafka sends empty responses.",
 		"A new replica goes to a broker with the fewest replicas of its topic, as far as the racks allow. Kafka's placements are different but also valid.",
