@@ -30,7 +30,7 @@ function problem(text) {
 async function listen(url, signal, handle) {
   try {
     const response = await fetch(url, { signal, cache: "no-store" });
-    if (response.redirected) return problem("The login has ended. Reload the page.");
+    if (response.redirected) return problem("The session has ended. Reload the page.");
     if (!response.ok || !response.body) return parse(await response.text()).querySelector(".problem") ?? problem(`The console answers with status ${response.status}.`);
     const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
     for (let rest = "", chunk = await reader.read(); !chunk.done && !signal.aborted; chunk = await reader.read()) {
@@ -63,7 +63,7 @@ const detailsOf = (row) => (row.nextElementSibling?.matches(".opened") ? row.nex
 async function load(cell, url) {
   try {
     const page = parse(await (await fetch(url)).text());
-    cell.replaceChildren(page.querySelector(".record-details, .problem") ?? problem("The login has ended. Reload the page."));
+    cell.replaceChildren(page.querySelector(".record-details, .problem") ?? problem("The session has ended. Reload the page."));
   } catch {
     cell.replaceChildren(problem("The console does not answer."));
   }
