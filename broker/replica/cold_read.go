@@ -27,7 +27,8 @@ func (c *coldReads) read(log *partlog.Log, o *ReadOptions, res *ReadResult) (col
 	res.loaded = c.loaded.Load() // first, so that Moved notices every load that ends from now on
 	found, err := c.loads.Read(q, c)
 	res.Slice, res.State, res.Pending = found.Slice, found.State, found.Pending
-	if res.NextCold > 0 && !c.diskIsIdle() { // decided before this request starts its own loads
+	// This is decided before the request starts its own loads.
+	if res.NextCold > 0 && !oldrecords.DiskIsIdle(c.p.queueDisk().RunningLoads()) {
 		res.NextCold = 0
 	}
 	return found.Cold, err
@@ -49,14 +50,11 @@ func (r *ReadResult) Load(p *Partition, o *ReadOptions, maxBytes int) {
 // room for `perResponse` of them.
 func (p *Partition) LoadsPerReader(perResponse int) int {
 	log := p.log.Load()
-	if log == nil || !p.cold.diskIsIdle() {
+	if log == nil {
 		return oldrecords.MinPerReader
 	}
-	return oldrecords.PerReader(perResponse, log.OldPageLimit())
+	return oldrecords.PerReader(perResponse, p.queueDisk().RunningLoads(), log.OldPageLimit())
 }
-
-// diskIsIdle allows for the load that has woken the reader, which may still count as running.
-func (c *coldReads) diskIsIdle() bool { return c.p.queueDisk().RunningLoads() <= 1 }
 
 func (c *coldReads) startLoad(isolation Isolation, from ids.Offset, maxBytes int) {
 	if log := c.p.log.Load(); log != nil {

@@ -19,7 +19,7 @@ type Query struct {
 	MaxBytes    int
 	MinOneBatch bool
 
-	noWait bool
+	noWait, wholeBlocks bool
 	// loadBytes is the length of the slice's beginning that must be in the page cache when the read returns.
 	loadBytes int64
 	usedDisk  bool // a result
@@ -37,10 +37,10 @@ func (q Query) TryRead() (Slice, error) {
 	return q.run()
 }
 
-// Load brings the whole slice into the page cache, and reports whether the records were cold. The slice may exceed MaxBytes by
-// a block of the file.
-func (q Query) Load() (s Slice, wereCold bool, err error) {
-	q.loadBytes = math.MaxInt64
+// Load brings the whole slice into the page cache, and reports whether the records were cold. With wholeBlocks, the slice
+// may exceed MaxBytes by a block of the file (vfs.BlockBytes).
+func (q Query) Load(wholeBlocks bool) (s Slice, wereCold bool, err error) {
+	q.loadBytes, q.wholeBlocks = math.MaxInt64, wholeBlocks
 	s, err = q.run()
 	return s, q.usedDisk, err
 }
@@ -85,7 +85,7 @@ func (r *reading) searchOld(q *Query) error {
 		return cached.Check(r.pos, r.end-r.pos)
 	}
 	view := vfs.OldPagesOf(r.log.dir.FS).Reader(file.File, r.size)
-	if view.WholeBlocks = q.loadsBlocks(); view.WholeBlocks {
+	if view.WholeBlocks = q.wholeBlocks; view.WholeBlocks {
 		expected = r.extendToBlockEnd(int64(q.MaxBytes)) - r.seek
 	}
 	q.usedDisk = view.Prepare(r.seek, min(expected, q.loadBytes)) || r.seek < r.verifiedFrom
@@ -95,17 +95,6 @@ func (r *reading) searchOld(q *Query) error {
 		view.Prepare(r.pos, min(r.end-r.pos, q.loadBytes))
 	}
 	return err
-}
-
-// minLimitForBlocks has room for the blocks of about a dozen readers. With a lower limit of vfs.OldPages, blocks would leave
-// the page cache before they are sent, and the disk would read them twice.
-const minLimitForBlocks = 128 * vfs.BlockBytes
-
-// loadsBlocks reports whether the query is a Load whose reader will need only a few reads for a block.
-func (q *Query) loadsBlocks() bool {
-	limit := q.Log.OldPageLimit()
-	hasRoom := limit == 0 || limit >= minLimitForBlocks
-	return hasRoom && q.loadBytes == math.MaxInt64 && q.MaxBytes >= vfs.BlockBytes/4
 }
 
 // extendToBlockEnd returns the position up to which to load. It sets r.stop so that the search and the verification of the

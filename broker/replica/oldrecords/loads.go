@@ -9,22 +9,6 @@ import (
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
-// A load reads at least as many bytes as the reader has asked for, within these bounds. The minimum applies only to a reader
-// that continues, because a reader that seeks may want no more.
-const (
-	minLoadBytes = 256 << 10
-	maxLoadBytes = 4 << 20
-)
-
-// MinPerReader is the number of partitions whose records may always be loaded ahead of a reader.
-const MinPerReader = 8
-
-// PerReader returns that number for an idle disk, for which a distant reader would otherwise be too slow. The records of 32
-// readers must fit into the limit of vfs.OldPages, or they would leave the page cache before they are fetched.
-func PerReader(perResponse int, oldPageLimit int64) int {
-	return max(min(perResponse, int(oldPageLimit/(32*vfs.BlockBytes))), MinPerReader)
-}
-
 // Host is the partition whose records are loaded.
 type Host interface {
 	// Now returns a monotonic time in ms.
@@ -138,7 +122,8 @@ func (l *Loads) Start(q partlog.Query, withAborts bool, host Host) {
 }
 
 func run(q partlog.Query, withAborts bool) outcome {
-	s, wereCold, err := q.Load()
+	wholeBlocks := loadsBlocks(q.MaxBytes, q.Log.OldPageLimit())
+	s, wereCold, err := q.Load(wholeBlocks)
 	s.Release()
 	o := outcome{ended: true, wereCold: wereCold}
 	if err == nil && s.Len > 0 {
@@ -146,7 +131,7 @@ func run(q partlog.Query, withAborts bool) outcome {
 	}
 	if !isCached(q) {
 		// Pages that were cached when the load began may have been evicted while it waited for the disk.
-		s, _, _ = q.Load()
+		s, _, _ = q.Load(false)
 		s.Release()
 		o.stayCold = !isCached(q)
 	}
