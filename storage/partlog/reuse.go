@@ -52,13 +52,15 @@ func (c Checker) FindReuse(buf []byte) *Reuse {
 	var stored batch.View // has the first sequence number of the sent batch
 	if used.IsNewer {     // false for a true retry, which thus needs only FindRetried
 		q.want.LastSeq = b.FirstSeq
-		if q.run() == nil {
+		searchErr := q.run()
+		if searchErr == nil {
 			stored = q.found
 		}
 		// Without the stored records, FindRetried would trust the sequence numbers, and new records would be lost. A
 		// real retry comes long before retention or compaction.
-		isRemoved := used.MaxOffset < q.start || q.found != nil && q.found.Count() == 0
-		if isRemoved {
+		isAbsent := q.found == nil && searchErr == nil && !q.exhausted
+		isEmpty := q.found != nil && q.found.Count() == 0
+		if isAbsent || isEmpty {
 			return &Reuse{IsNew: true, newest: used.Newest}
 		}
 	}
