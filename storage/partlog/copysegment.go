@@ -10,7 +10,6 @@ import (
 	"github.com/gregorbroker/gregor/internal/invariant"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/gregorbroker/gregor/storage/deletion"
 	"github.com/gregorbroker/gregor/storage/partlog/defects"
 	"github.com/gregorbroker/gregor/storage/producers"
 	"github.com/gregorbroker/gregor/storage/segment"
@@ -65,13 +64,11 @@ func (l *Log) Refill(base ids.Offset, source Source) error {
 	if err := r.checkOthers(s); err != nil {
 		return err
 	}
-	dir := l.CleanedDir()
-	dir.NameSuffix = refillSuffix
-	if err = r.write(dir); err == nil && l.beforeTruncate != nil {
+	if err = r.write(l.dirOf(refillSuffix)); err == nil && l.beforeTruncate != nil {
 		err = l.beforeTruncate(l.tp, base)
 	}
 	if err != nil {
-		return errors.Join(l.errf("copy a segment", err), segment.Remove(dir, base, "", deletion.Unfinished))
+		return errors.Join(l.errf("copy a segment", err), l.removeUninstalled(base, refillSuffix))
 	}
 	err = l.replace(replacement{base: base, old: []ids.Offset{base}, suffix: refillSuffix,
 		isCurrent: r.isCurrent, isNeedless: r.isNeedless, installed: r.installed})
@@ -254,11 +251,10 @@ func (r *refill) installed(s *segment.Segment) error {
 	return l.producers.load()
 }
 
-// rebuildOrKeep takes step 4. If that fails, it restores the segment's hole, which may be nil. Another hole is no
-// such failure, because its own refill rebuilds all later indexes.
+// rebuildOrKeep takes step 4. If that fails, it restores the segment's hole, which may be nil.
 func (r *refill) rebuildOrKeep(hole *defects.Defect, s *segment.Segment) error {
 	err := r.rebuildFrom(s)
-	if err != nil && hole != nil && !errors.Is(err, ErrMissing) {
+	if err != nil && hole != nil {
 		r.l.defects.list.Put(*hole)
 		r.unfinished = r.l.errf("copy a segment", cmp.Or(r.l.space.asShortage(err), err))
 	}
@@ -274,15 +270,30 @@ func (r *refill) rebuildFrom(s *segment.Segment) error {
 	if err := r.l.producers.rebuildAfterGap(s, st); err != nil {
 		return err
 	}
-	return r.l.syncEntries()
+	return r.l.dir.FS.SyncDir(r.l.dir.Path)
 }
 
-// finishRefills repeats step 4 for each segment that the list still shows as a hole, although it is complete.
-// It must run before adoptList, which removes these entries.
+// findRefilled finds the segments that the list still shows as holes, although they are complete. Their entries must
+// survive a recovery that writes the list.
+func (o *opening) findRefilled(sealed []listEntry) {
+	l := o.log
+	for _, e := range sealed {
+		if e.size < 0 && l.defects.list.In(e.base, defects.Hole) == nil {
+			list := l.ensureList()
+			list.refilled = append(list.refilled, e)
+		}
+	}
+}
+
+// finishRefills repeats step 4 for the segments of findRefilled. It must run before adoptList.
 func (o *opening) finishRefills() error {
 	l := o.log
-	for _, e := range o.list.sealed {
-		if e.size >= 0 || e.next <= l.start {
+	if l.list == nil {
+		return nil
+	}
+	defer func() { l.list.refilled = nil }()
+	for _, e := range l.list.refilled {
+		if e.next <= l.start {
 			continue
 		}
 		s, err := l.sealed(e.base)

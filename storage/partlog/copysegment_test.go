@@ -2,6 +2,7 @@ package partlog
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"math"
 	"math/rand/v2"
@@ -10,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/gregorbroker/gregor/protocol/batch"
+	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/partlog/defects"
 	"github.com/gregorbroker/gregor/storage/segment"
 	"github.com/gregorbroker/gregor/storage/vfs"
@@ -70,16 +72,8 @@ func TestCrashAtEachStepOfARefill(t *testing.T) {
 	o.RecoveryPoint = l.RecoveryPoint()
 	for _, c := range crashes {
 		o.FS = c.disk
-		l := mustOpen(t, o)
-		if l.Defects().Has(defects.Hole) {
-			if err := l.Refill(1, source); err != nil {
-				t.Fatal(err)
-			}
-		}
-		wantSameBatches(t, l, whole)
-		if got, err := l.AbortedTxns(nil, 0, 5); err != nil || !slices.Equal(got, []AbortedTxn{{1, 2}}) {
-			t.Errorf("crash before %s, with %v of the unsynced changes: aborted are %v, %v", c.step, c.kept, got, err)
-		}
+		when := fmt.Sprintf("crash before %s, with %v of the unsynced changes", c.step, c.kept)
+		wantRepairable(t, mustOpen(t, o), whole, when)
 	}
 }
 
@@ -143,33 +137,75 @@ func (s *scarceFS) OpenFile(name string, flag int) (vfs.File, error) {
 	return s.FS.OpenFile(name, flag)
 }
 
-// The shortage ends before the next attempt, or with a clean restart.
+// wantRepairable refills the hole of withoutCommitMarker if the log still has it, and checks the result.
+func wantRepairable(t *testing.T, l, whole *Log, when string) {
+	t.Helper()
+	if l.Defects().Has(defects.Hole) {
+		if err := l.Refill(1, otherReplica{t: t, log: whole}); err != nil {
+			t.Fatalf("%s: %v", when, err)
+		}
+	}
+	wantSameBatches(t, l, whole)
+	if got, err := l.AbortedTxns(nil, 0, 5); err != nil || !slices.Equal(got, []AbortedTxn{{1, 2}}) {
+		t.Errorf("%s: aborted are %v, %v", when, got, err)
+	}
+}
+
 func TestShortageAtEachStepOfARefill(t *testing.T) {
-	for _, restarts := range []bool{false, true} {
-		for opens, refused := 0, true; refused; opens++ {
-			fsys := &scarceFS{FS: vfs.NewMem(), left: math.MaxInt}
-			l, whole, o := withoutCommitMarker(t, fsys)
-			source := otherReplica{t: t, log: whole}
-			fsys.left = opens
-			err := l.Refill(1, source)
-			fsys.left, refused = math.MaxInt, fsys.refused
-			if err == nil && l.Defects().Has(defects.Hole) {
-				t.Fatalf("after %d files: Refill has succeeded, but the hole remains", opens)
-			}
-			if restarts || l.Err() != nil {
-				o.CleanShutdown = l.Close(true) == nil
-				o.RecoveryPoint = l.RecoveryPoint()
-				l = mustOpen(t, o)
-			}
-			if l.Defects().Has(defects.Hole) {
-				if err := l.Refill(1, source); err != nil {
-					t.Fatal(err)
-				}
-			}
-			wantSameBatches(t, l, whole)
-			if got, err := l.AbortedTxns(nil, 0, 5); err != nil || !slices.Equal(got, []AbortedTxn{{1, 2}}) {
-				t.Errorf("after %d files, restart %v: aborted are %v, %v", opens, restarts, got, err)
+	for opens, refused := 0, true; refused; opens++ {
+		mem := vfs.NewMem()
+		fsys := &scarceFS{FS: mem, left: math.MaxInt}
+		l, whole, o := withoutCommitMarker(t, fsys)
+		fsys.left = opens
+		err := l.Refill(1, otherReplica{t: t, log: whole})
+		refused = fsys.refused
+		if err == nil && l.Defects().Has(defects.Hole) {
+			t.Fatalf("after %d files: Refill has succeeded, but the hole remains", opens)
+		}
+		_ = l.Tick(testNow) // fails to write the list
+		o.FS = mem.CrashClone(1, rand.New(rand.NewPCG(1, 1)))
+		o.Env = quietEnv()
+		o.RecoveryPoint = l.RecoveryPoint()
+		wantRepairable(t, mustOpen(t, o), whole, fmt.Sprintf("killed after %d files", opens))
+
+		fsys.left = math.MaxInt
+		if opens%2 == 0 { // the other half continues without a restart
+			o.FS = fsys
+			o.CleanShutdown = l.Close(true) == nil
+			o.RecoveryPoint = l.RecoveryPoint()
+			l = mustOpen(t, o)
+		}
+		wantRepairable(t, l, whole, fmt.Sprintf("after %d files", opens))
+	}
+}
+
+// A recovery that drops a torn segment writes the list before Open has finished the refill.
+func TestSecondCrashBeforeARefillIsFinished(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 1))
+	var disks []*vfs.Mem
+	crashing := func(mem *vfs.Mem) func(string) {
+		return func(string) { disks = append(disks, mem.CrashClone(1, random)) }
+	}
+	mem := vfs.NewMem()
+	fsys := &steppedFS{FS: mem, before: func(string) {}}
+	l, whole, o := withoutCommitMarker(t, fsys)
+	fsys.before = crashing(mem)
+	if err := l.Refill(1, otherReplica{t: t, log: whole}); err != nil {
+		t.Fatal(err)
+	}
+	o.Env = quietEnv()
+	o.RecoveryPoint = l.RecoveryPoint()
+	for _, disk := range slices.Clone(disks) {
+		for _, base := range []ids.Offset{l.EndOffset(), 100} {
+			if err := ReplaceFile(disk, o.Dir+"/"+segment.FileName(base, segment.LogSuffix), []byte("torn")); err != nil {
+				t.Fatal(err)
 			}
 		}
+		o.FS = &steppedFS{FS: disk, before: crashing(disk)}
+		mustOpen(t, o)
+	}
+	for i, disk := range disks {
+		o.FS = disk
+		wantRepairable(t, mustOpen(t, o), whole, fmt.Sprint("crash ", i))
 	}
 }

@@ -184,6 +184,7 @@ func (o *opening) loadSegments(names []vfs.Entry) (err error) {
 	if err := o.markMissing(withLostEntry(list.sealed, l.segs, o.Options)); err != nil {
 		return err
 	}
+	o.findRefilled(list.sealed)
 	if !o.CleanShutdown {
 		o.assumeUnsynced()
 	}

@@ -40,9 +40,9 @@ import (
 //	7. The directory is synced.                         finds the new segment
 //	8. The new segment enters the list.                 lists it
 //
-// finishswap.go implements the right column. An error up to step 4 leaves the old segments in the log, although not
-// in the list. A later error stops the log. The exceptions are a sync that a shortage postpones, and the errors that
-// rebuildIsFatal tolerates.
+// finishswap.go implements the right column. A rejection in step 3, or a shortage up to step 4, leaves the old segments
+// in the log, although not in the list. Other errors from step 4 on stop the log. The exceptions are a sync that a
+// shortage postpones, and the errors that rebuildIsFatal tolerates.
 
 // ErrChanged is returned to a cleaner if the log was truncated, or if segments were removed, lost or refilled, after
 // the cleaner had listed the segments. The reader of a Slice gets it if a read fails after such a change.
@@ -161,10 +161,13 @@ func (l *Log) OpenSegment(base ids.Offset) (*segment.File, error) {
 
 // CleanedDir returns the directory in which a cleaner writes its files. It is the log's directory, but
 // all file names end with .cleaned.
-func (l *Log) CleanedDir() *segment.Dir {
+func (l *Log) CleanedDir() *segment.Dir { return l.dirOf(segment.CleanedSuffix) }
+
+// dirOf returns the log's directory for files whose names end with a suffix.
+func (l *Log) dirOf(suffix string) *segment.Dir {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return &segment.Dir{FS: l.dir.FS, Path: l.dir.Path, NameSuffix: segment.CleanedSuffix}
+	return &segment.Dir{FS: l.dir.FS, Path: l.dir.Path, NameSuffix: suffix}
 }
 
 // Replace installs a cleaned segment in place of the segments with the base offsets `old`. Its own base offset is
@@ -199,6 +202,9 @@ func (l *Log) replace(r replacement) error {
 	l.mu.Unlock()
 	if err := list.write(); err != nil {
 		return l.readFailed(op, err)
+	}
+	if list.omitsHole() { // Open needs the hole's entry to finish a refill
+		return errors.Join(l.errf(op, ErrFileUnavailable), l.removeUninstalled(r.base, r.suffix))
 	}
 
 	l.wmu.Lock()
@@ -235,6 +241,11 @@ func (l *Log) replace(r replacement) error {
 		return l.fail(op, err)
 	}
 	return l.listNew(first)
+}
+
+// removeUninstalled removes the files of a new segment before step 3. Callers hold no lock.
+func (l *Log) removeUninstalled(base ids.Offset, suffix string) error {
+	return segment.Remove(l.dirOf(suffix), base, "", deletion.Unfinished)
 }
 
 // withoutMu releases mu while it calls f. Callers hold wmu and mu.

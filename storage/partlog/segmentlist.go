@@ -159,6 +159,8 @@ type segmentList struct {
 	last    listEntry // the latest entry of an active segment
 	// awaitsTick: a segment was sealed after its flush, so no flush is due that would sync its entry.
 	awaitsTick bool
+	// refilled has the entries of the holes that Open has found filled, until finishRefills has ended.
+	refilled []listEntry
 
 	mu      bubble.Mutex // held while the file is written; no other lock is taken meanwhile
 	dir     segment.Dir
@@ -181,6 +183,7 @@ type listUpdate struct {
 	list    *segmentList
 	version int64
 	data    []byte
+	hasHole bool
 }
 
 // entryOf returns the entry of the segment with index i, and whether it belongs in the list. Callers hold mu.
@@ -197,6 +200,11 @@ func (l *Log) entryOf(i int) (e listEntry, belongs bool) {
 	}
 	if i+1 == len(l.segs) {
 		return e, s.Aborts > 0 || e.newest.size > 0
+	}
+	if l.list != nil {
+		if at := slices.IndexFunc(l.list.refilled, func(e listEntry) bool { return e.base == s.Base }); at >= 0 {
+			return l.list.refilled[at], true
+		}
 	}
 	size, err := s.Size()
 	if m := l.defects.holeIn(s); m != nil {
@@ -222,13 +230,15 @@ func (l *Log) planList() listUpdate {
 	for i := range l.segs {
 		if e, belongs := l.entryOf(i); belongs {
 			u.data = l.appendEntry(u.data, e)
+			u.hasHole = u.hasHole || e.size < 0
 		}
 	}
 	return u
 }
 
 // write replaces the file durably. If that is not possible it removes the file, because segments must be deleted
-// also on a full disk. A later Tick then writes it again.
+// also on a full disk. A later Tick then writes it again. A log with a hole keeps the outdated file instead: after a
+// crash that may show a hole too many, but nothing else shows the real one.
 func (u listUpdate) write() error {
 	f := u.list
 	if f == nil {
@@ -242,6 +252,9 @@ func (u listUpdate) write() error {
 	f.newest = u.version
 	name := f.dir.Path + "/" + SegmentListFile
 	if ReplaceFile(f.dir.FS, name, u.data) != nil {
+		if u.hasHole {
+			return nil
+		}
 		if err := deletion.Remove(f.dir.FS, name, deletion.NoRecords); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
@@ -254,6 +267,9 @@ func (u listUpdate) write() error {
 	f.written.Store(u.version)
 	return nil
 }
+
+// omitsHole reports whether the update has a hole, which the file may not show because write has failed.
+func (u listUpdate) omitsHole() bool { return u.hasHole && u.list.written.Load() < u.version }
 
 // updateList writes the list if it is out of date. Callers hold no lock.
 func (l *Log) updateList() error {
