@@ -13,7 +13,7 @@ import (
 // is late (pending links). This detector blames a few brokers that together are an end of every broken link.
 //
 // Invariants, after findBrokenLinks:
-//   - A link counts only if both ends are present, and the report names the current epoch of the other end.
+//   - A link counts for the blame only if both ends are present, and the report names the current epoch of the other end.
 //   - Either each such broken link is in the blame of exactly one of its ends, or no broker is blamed.
 //   - At most mostImpaired brokers are blamed. cut_racks.go may allow more of one rack, but less than half of all.
 //   - Pending links blame no broker. They only show an outage early: when many links fail, their reports arrive one

@@ -15,6 +15,8 @@ import (
 
 // A recovery scans a segment from its last usable index entry before the recovery point. It checks each batch: size,
 // magic, CRC, and that offsets and leader epochs never decrease. The last two checks find old batches in reused blocks.
+// No CRC covers these two fields, so checkGap and checkNewEpoch also compare them with the next batch. A flushed batch
+// whose epoch contradicts RecoverOptions.Epochs is kept, and not marked as verified.
 //
 // Invariants:
 //   - The result is a prefix of the file. No byte is changed or moved.
@@ -22,7 +24,8 @@ import (
 //   - Before the recovery point, an invalid batch is damage. It is kept, reported, and not marked as verified. It is
 //     cut off only if neither its header nor a search leads to a next batch, and the segment is the last one or ends
 //     after the recovery point.
-//   - Bytes that are cut off go to RecoverOptions.Keep if they were durable, or contain a whole batch.
+//   - Bytes that are cut off go to RecoverOptions.Keep if they were durable, or contain a whole batch. The search
+//     for one ends at a chunk of zeros after the recovery point, which counts as preallocated space.
 //   - Index entries from the recovery point on are rebuilt. If a scan from an earlier entry fails, all entries are.
 //   - Batches before the start of the scan are not checked, and not marked as verified.
 //

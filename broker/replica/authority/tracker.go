@@ -15,7 +15,8 @@ import (
 // An answered heartbeat is pending until the broker has applied the metadata that the controller had at that time,
 // because partitions also move away from a broker that is not fenced. The heartbeat is then complete, and so are all
 // earlier ones. The responses up to the first one that shows the broker unfenced are never pending. With
-// Apache Kafka's controller, the broker may have to complete a heartbeat without proof: see MetadataEndAnswered.
+// Apache Kafka's controller, the broker may have to complete a heartbeat without proof: if it may not ask for the end
+// of the metadata log, or if that end has stopped moving (MetadataEndAnswered).
 //
 // Invariants of the numbers, of which only askedFor ever decreases:
 //
@@ -28,7 +29,7 @@ import (
 //   - It ends at most Times.Lease after a heartbeat was sent whose response showed the broker unfenced.
 //   - A response that shows the broker fenced ends it, and no earlier heartbeat renews it.
 //   - Only a complete heartbeat renews a lease that has ended. A pending one extends a running lease, but at most
-//     to confirmed+Times.MetadataLag.
+//     to Times.MetadataLag after the latest complete one was sent (View.confirmed).
 //
 // Invariant of the offers: the offer of a topic is open while its number is above caughtUp. So only a complete
 // heartbeat closes it: neither time nor a response that omits the impairment does.
