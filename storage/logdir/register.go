@@ -23,7 +23,7 @@ import (
 //  2. Register.Finish closes the logs, asks retired.Decide, renames the folders and syncs each log directory once.
 //  3. Its fate follows. Tick removes the trash (trash.go). A deleted topic waits (waiting.go) until it returns
 //     (undelete.go), is purged, or the disk is short (undelete_gives_up_space.go). Strays are counted (strays.go),
-//     and broker/replica compares them with the leader (strayreplicas.go).
+//     and broker/replica compares them with the leader (strayreader.go).
 //
 // A new partition of the same name is opened only after step 2. After a crash before step 2, the next process finds a
 // folder with a topic id that the metadata does not have, and decides again.

@@ -6,6 +6,7 @@
 //	loop.go             sends the requests of a fetcher to one leader; outage.go reports that they fail
 //	stream.go, link.go  let the leader send ahead if the link is long
 //	fetcher.go          builds Fetch requests and handles their responses
+//	backoff.go          delays a partition after an error
 //	catch_up.go         moves replicas that are behind to fetchers of their own
 //	cold.go             opens and creates the files of many partitions beside these requests
 //	flush.go, starts.go make records, truncations and log starts durable before a request reports them
