@@ -150,7 +150,7 @@ func TestQueueIsCreatedResetAndDeleted(t *testing.T) {
 		"share reset g":                          "--to \"\": write earliest",
 		"share redrive g --since x":              "write a time",
 		"consume mails --share g --from start":   "gregor share reset",
-		"consume mails --share g --count 0":      "from 1 on",
+		"consume mails --share g --count 0":      "of 1 or more",
 	} {
 		q.run(line, 2, want)
 	}
