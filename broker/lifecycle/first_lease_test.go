@@ -12,7 +12,8 @@ import (
 // so the broker would go on leading after its session.
 func TestBrokerServesOnlyAfterAResponseHasUnfencedIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := &controller{silent: true}
+		c := &controller{}
+		c.silent.Store(true)
 		m := start(t, c)
 		m.ReadyToUnfence()
 		registered(m)
@@ -24,7 +25,7 @@ func TestBrokerServesOnlyAfterAResponseHasUnfencedIt(t *testing.T) {
 		if chans.IsClosed(m.Unfenced()) {
 			t.Fatal("the broker serves clients without a response to a heartbeat")
 		}
-		c.silent = false
+		c.silent.Store(false)
 		<-c.beats
 		answered := time.Now()
 		<-m.Unfenced()

@@ -23,7 +23,7 @@ type controller struct {
 	register  func(*kmsg.BrokerRegistrationRequest) (int64, error)
 	heartbeat func(*kmsg.BrokerHeartbeatRequest, *kmsg.BrokerHeartbeatResponse)
 	last      *kmsg.BrokerRegistrationRequest
-	silent    bool // heartbeats are not answered
+	silent    atomic.Bool // heartbeats are not answered
 }
 
 func (c *controller) Do(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
@@ -46,7 +46,7 @@ func (c *controller) Do(ctx context.Context, req kmsg.Request) (kmsg.Response, e
 		}
 		return resp, nil
 	case *kmsg.BrokerHeartbeatRequest:
-		if c.silent {
+		if c.silent.Load() {
 			c.beats <- r
 			<-ctx.Done()
 			return nil, ctx.Err()
@@ -397,7 +397,8 @@ func TestNewControllerHearsOfTheBrokerAtOnce(t *testing.T) {
 // If heartbeats are not answered, the next one is sent before the session of 9 s ends.
 func TestHeartbeatsAreRepeatedWithinTheSession(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := &controller{silent: true}
+		c := &controller{}
+		c.silent.Store(true)
 		m := start(t, c)
 		defer m.Close()
 		<-c.beats
