@@ -157,7 +157,7 @@ var knownFaults = []knownFault{
 		staged{1, plain + "partitions=1,log-dirs=1,tls=0,flush=0", "times", "power-one,restart-each"}, `wrong-search`,
 		[]mutant.Edit{{File: "storage/segment/max_timestamp.go",
 			Old: "	h := &loaded{",
-			New: "	if MUTANT && s.size-from.Position > chunk {\n s.max = last\n return nil, nil\n}\n h := &loaded{"}, {
+			New: "	if MUTANT && s.size-from.Position > shortRead {\n s.max = last\n return nil, nil\n}\n h := &loaded{"}, {
 			File: "storage/segment/recover.go",
 			Old:  "if r.o.NextBase > 0 && s.SaveIndexes(",
 			New:  "if !MUTANT && r.o.NextBase > 0 && s.SaveIndexes("}, {
