@@ -10,6 +10,7 @@ import (
 	"github.com/gregorbroker/gregor/internal/invariant"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/deletion"
 	"github.com/gregorbroker/gregor/storage/partlog/defects"
 	"github.com/gregorbroker/gregor/storage/producers"
 	"github.com/gregorbroker/gregor/storage/segment"
@@ -64,11 +65,12 @@ func (l *Log) Refill(base ids.Offset, source Source) error {
 	if err := r.checkOthers(s); err != nil {
 		return err
 	}
-	if err = r.write(l.dirOf(refillSuffix)); err == nil && l.beforeTruncate != nil {
+	dir := l.dirOf(refillSuffix)
+	if err = r.write(dir); err == nil && l.beforeTruncate != nil {
 		err = l.beforeTruncate(l.tp, base)
 	}
 	if err != nil {
-		return errors.Join(l.errf("copy a segment", err), l.removeUninstalled(base, refillSuffix))
+		return errors.Join(l.errf("copy a segment", err), segment.Remove(dir, base, "", deletion.Unfinished))
 	}
 	err = l.replace(replacement{base: base, old: []ids.Offset{base}, suffix: refillSuffix,
 		isCurrent: r.isCurrent, isNeedless: r.isNeedless, installed: r.installed})

@@ -203,9 +203,6 @@ func (l *Log) replace(r replacement) error {
 	if err := list.write(); err != nil {
 		return l.readFailed(op, err)
 	}
-	if list.omitsHole() { // Open needs the hole's entry to finish a refill
-		return errors.Join(l.errf(op, ErrFileUnavailable), l.removeUninstalled(r.base, r.suffix))
-	}
 
 	l.wmu.Lock()
 	defer l.wmu.Unlock()
@@ -213,6 +210,9 @@ func (l *Log) replace(r replacement) error {
 	defer l.mu.Unlock()
 	if err := l.usable(); err != nil {
 		return err
+	}
+	if list.omitsHole() { // Open needs the hole's entry to finish a refill
+		return errors.Join(l.errf(op, ErrFileUnavailable), l.dir.removeSuffixed(r.base, r.suffix))
 	}
 	if r.isNeedless != nil && r.isNeedless() {
 		return l.dir.removeSuffixed(r.base, r.suffix)
@@ -241,11 +241,6 @@ func (l *Log) replace(r replacement) error {
 		return l.fail(op, err)
 	}
 	return l.listNew(first)
-}
-
-// removeUninstalled removes the files of a new segment before step 3. Callers hold no lock.
-func (l *Log) removeUninstalled(base ids.Offset, suffix string) error {
-	return segment.Remove(l.dirOf(suffix), base, "", deletion.Unfinished)
 }
 
 // withoutMu releases mu while it calls f. Callers hold wmu and mu.
