@@ -30,7 +30,7 @@ func (h *reporter) stalledWork() []extensions.StalledWork {
 	if n.logins.refused.Load() { // the error may quote a JAAS configuration
 		out = append(out, extensions.StalledWork{
 			Problem: "it cannot use its new SASL settings, and keeps the previous ones",
-			Error:   "its log has the reason", Cure: "Correct the dynamic sasl.* keys of this node"})
+			Error:   "see the node's log for the cause", Cure: "Correct the dynamic sasl.* keys of this node"})
 	}
 	if n.logins.isFileOutdated.Load() {
 		out = append(out, extensions.StalledWork{Problem: "its server.properties has outdated SASL credentials",

@@ -137,7 +137,8 @@ func (all *StepRunner) runQueue(key ids.TopicIDPartition) {
 	if q.late {
 		all.late.Add(-1)
 	}
-	if delete(all.byKey, key); len(all.byKey) == 0 {
+	delete(all.byKey, key)
+	if len(all.byKey) == 0 {
 		all.byKey = nil // a map never shrinks
 	}
 }
