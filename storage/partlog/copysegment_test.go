@@ -17,32 +17,6 @@ import (
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
-// steppedFS calls a function before each operation on the name of a file.
-type steppedFS struct {
-	vfs.FS
-	before func(step string)
-}
-
-func (s *steppedFS) OpenFile(name string, flag int) (vfs.File, error) {
-	s.before("open " + name)
-	return s.FS.OpenFile(name, flag)
-}
-
-func (s *steppedFS) Rename(from, to string) error {
-	s.before("rename " + from)
-	return s.FS.Rename(from, to)
-}
-
-func (s *steppedFS) Remove(name string) error {
-	s.before("remove " + name)
-	return s.FS.Remove(name)
-}
-
-func (s *steppedFS) SyncDir(name string) error {
-	s.before("sync " + name)
-	return s.FS.SyncDir(name)
-}
-
 // The log must still know its hole after the crash, or it must not report the committed transaction as aborted.
 func TestCrashAtEachStepOfARefill(t *testing.T) {
 	type crash struct {
@@ -54,20 +28,20 @@ func TestCrashAtEachStepOfARefill(t *testing.T) {
 	if err := errors.Join(mem.MkdirAll("/data"), mem.SyncDir("/")); err != nil {
 		t.Fatal(err)
 	}
-	fsys := &steppedFS{FS: mem, before: func(string) {}}
+	fsys := &watchedFS{FS: mem}
 	l, whole, o := withoutCommitMarker(t, fsys)
 	var crashes []crash
 	random := rand.New(rand.NewPCG(1, 1))
-	fsys.before = func(step string) {
+	fsys.before = func(op, name string) {
 		for _, kept := range []float64{0, 0.5, 0.5, 0.5, 1} {
-			crashes = append(crashes, crash{step, kept, mem.CrashClone(kept, random)})
+			crashes = append(crashes, crash{op + " " + name, kept, mem.CrashClone(kept, random)})
 		}
 	}
 	source := otherReplica{t: t, log: whole}
 	if err := l.Refill(1, source); err != nil {
 		t.Fatal(err)
 	}
-	fsys.before("the next flush")
+	fsys.before("the next", "flush")
 	o.Env = quietEnv()
 	o.RecoveryPoint = l.RecoveryPoint()
 	for _, c := range crashes {
@@ -183,11 +157,11 @@ func TestShortageAtEachStepOfARefill(t *testing.T) {
 func TestSecondCrashBeforeARefillIsFinished(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 1))
 	var disks []*vfs.Mem
-	crashing := func(mem *vfs.Mem) func(string) {
-		return func(string) { disks = append(disks, mem.CrashClone(1, random)) }
+	crashing := func(mem *vfs.Mem) func(op, name string) {
+		return func(_, _ string) { disks = append(disks, mem.CrashClone(1, random)) }
 	}
 	mem := vfs.NewMem()
-	fsys := &steppedFS{FS: mem, before: func(string) {}}
+	fsys := &watchedFS{FS: mem}
 	l, whole, o := withoutCommitMarker(t, fsys)
 	fsys.before = crashing(mem)
 	if err := l.Refill(1, otherReplica{t: t, log: whole}); err != nil {
@@ -201,7 +175,7 @@ func TestSecondCrashBeforeARefillIsFinished(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		o.FS = &steppedFS{FS: disk, before: crashing(disk)}
+		o.FS = &watchedFS{FS: disk, before: crashing(disk)}
 		mustOpen(t, o)
 	}
 	for i, disk := range disks {
