@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"sync/atomic"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -133,7 +134,35 @@ func (r *Reservation) Listen(backlog int) (net.Listener, error) {
 	}
 	f := os.NewFile(uintptr(r.fd), r.addr.String())
 	defer f.Close() // FileListener has made its own copy of the descriptor
-	return net.FileListener(f)
+	l, err := net.FileListener(f)
+	if err != nil {
+		return nil, err
+	}
+	return &ownListener{TCPListener: l.(*net.TCPListener)}, nil
+}
+
+// ownListener stops listening at Close, even if another process has a copy of its descriptor. Each child process has
+// such a copy between fork and exec. The port would stay in use meanwhile, and the restart of an embedded node would fail.
+type ownListener struct {
+	*net.TCPListener
+	closed atomic.Bool
+}
+
+func (l *ownListener) Accept() (net.Conn, error) {
+	nc, err := l.TCPListener.Accept()
+	if err != nil && l.closed.Load() {
+		return nil, net.ErrClosed // after the shutdown, the system reports EINVAL
+	}
+	return nc, err
+}
+
+func (l *ownListener) Close() error {
+	l.closed.Store(true)
+	if raw, err := l.SyscallConn(); err == nil {
+		// Only Linux can shut down a socket that listens.
+		_ = raw.Control(func(fd uintptr) { _ = unix.Shutdown(int(fd), unix.SHUT_RD) })
+	}
+	return l.TCPListener.Close()
 }
 
 // Close releases the address without opening it.
