@@ -36,6 +36,7 @@ type guideRun struct {
 	language, queue, dir string
 	workers              []*exec.Cmd
 	want                 map[string]int // how often each job must run, by its value
+	spareRuns            int            // how many more runs each job may have
 }
 
 // jobStart is a line that a worker has printed.
@@ -244,7 +245,7 @@ func (r *guideRun) finish() []jobStart {
 
 func (r *guideRun) wantTimes(what string, times map[string]int) {
 	for _, value := range slices.Concat(slices.Sorted(maps.Keys(r.want)), slices.Collect(maps.Keys(times))) {
-		if times[value] != r.want[value] {
+		if more := times[value] - r.want[value]; more < 0 || more > r.spareRuns {
 			r.lostData("%s: job %s has %d %s, want %d", r.name, value, times[value], what, r.want[value])
 		}
 	}

@@ -9,7 +9,7 @@ import (
 )
 
 // jobsInRollingRestart restarts each broker while the guide's workers run long jobs. Java and Python answer afterwards,
-// so their jobs run once. franz-go drops its answer.
+// so their jobs run once. franz-go drops its answer at each change of the leader, and a partition has two such changes.
 func jobsInRollingRestart(t *c) {
 	k := t.cluster()
 	defer k.end()
@@ -21,6 +21,9 @@ func jobsInRollingRestart(t *c) {
 	for language, times := range map[string]int{"java": 1, "python": 1, "go": 2} {
 		r := &guideRun{cluster: k, guideCluster: shared, language: language, queue: language,
 			dir: filepath.Join(t.srv.Dir(), language), want: map[string]int{}}
+		if language == "go" {
+			r.spareRuns = 1 // if the interim leader has led for a whole lock, and so has delivered the job
+		}
 		defer r.kill()
 		r.check(os.Mkdir(r.dir, 0o755))
 		r.create("--job-timeout 2h")
