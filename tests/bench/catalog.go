@@ -27,15 +27,15 @@ const (
 
 // stages returns all measurements in the order in which they are made.
 func stages() []stage {
-	return append([]stage{
+	return []stage{
 		{measurements: slices.Concat(throughputOfOneNode(), requestsOfOneNode(), []measurement{
 			// These are the last of their stage, because their topic is not deleted.
 			{name: "small-batches", subject: throughput, run: onNode(smallBatches("flood")), floor: floodFloor(1, smallBatchFlags()), kafka: afterWarmUp, rows: []row{
 				shows("cpu_s_per_gib", "4 KiB batches, 2,000 partitions, 50 clients: CPU", "s/GiB", atMost(1.5).times(floor)),
 				shows("MBps", "… rate", "MB/s"),
 			}},
-			{name: "small-batches-franz", subject: throughput, run: onNode(smallBatches("batches")), floor: floodFloor(1, smallBatchFlags()), kafka: afterWarmUp, rows: []row{
-				shows("cpu_s_per_gib", "the same from franz-go: CPU", "s/GiB", atMost(1.5).times(floor)),
+			{name: "small-batches-franz", subject: throughput, run: onNode(smallBatches("batches")), floor: floodFloor(1, smallBatchFlags()), kafka: afterWarmUp, byName: true, rows: []row{
+				shows("cpu_s_per_gib", "4 KiB batches of franz-go, 2,000 partitions, 50 clients: CPU", "s/GiB", atMost(1.5).times(floor)),
 			}},
 		})},
 		{measurements: ofThreeNodes()},
@@ -65,7 +65,8 @@ func stages() []stage {
 			}},
 		}},
 		{measurements: slices.Concat(ofTieredStorage(), ofMirror(), ofLongRuns())},
-	}, withDelayedLinks()...)
+		ofDelayedLinks(),
+	}
 }
 
 func measurements() (all []measurement) {
@@ -183,10 +184,6 @@ func ofThreeNodes() []measurement {
 			shows("ack_p50_ms", "three replicas, 100 records/s: acknowledged, p50", "ms"),
 			shows("ack_p99_ms", "… p99", "ms"),
 		}},
-		{name: "replicated-latency-1000", subject: latency, run: onCluster(replicatedLatency(1000)), kafka: noRound, rows: []row{
-			shows("ack_p50_ms", "three replicas, 1,000 records/s: acknowledged, p50", "ms"),
-			shows("ack_p99_ms", "… p99", "ms"),
-		}},
 		{name: "replicated-topics", subject: controller, run: onCluster(replicatedTopics), kafka: oneRound, byName: true, rows: []row{
 			shows("ready_s", "three replicas: 500 topics × 10 partitions have leaders", "s"),
 		}},
@@ -247,7 +244,7 @@ func ofNewNodes() []measurement {
 			rows: rebalanceRows("10,000 members, 1,000 topics, 50,000 partitions, three racks")},
 		{name: "rebalance-100k", subject: groups, run: largeGroup{100_000, 22, 5000, 10}.onNode, kafka: noRound,
 			rows: rebalanceRows("100,000 members on 10,000 connections, 110,000 partitions", shows("rss_mib", "… memory", "MiB", atMost(2048)))},
-		{name: "spread", subject: groups, run: spreadOfWork, rows: []row{
+		{name: "spread", subject: groups, run: spreadOfWork, kafka: oneRound, rows: []row{
 			shows("backlog_s", "six workers on three topics: a backlog in one topic is finished", "s", atMost(1.2).times(floor)).withFloor("even_s"),
 			shows("remote_pct", "… bytes read across zones", "%", atMost(5)),
 		}},

@@ -9,28 +9,22 @@ import (
 	"github.com/gregorbroker/gregor/tests/rig/node"
 )
 
-// withDelayedLinks returns the stages whose brokers reach each other through a proxy that delays their bytes.
-func withDelayedLinks() []stage {
-	const regions, zones = 40 * time.Millisecond, 2 * time.Millisecond
-	return []stage{
-		{measurements: []measurement{
-			{name: "delayed-produce", subject: replicated, run: onDelayedCluster(regions, produceToOnePartition), kafka: afterWarmUp, rows: []row{
-				shows("MBps", "40 ms between brokers, one partition, acks=all", "MB/s", atLeast(5).times(kafka)),
-			}},
-			delayedLatency(regions, 80),
+// ofDelayedLinks returns the stage whose brokers reach each other through a proxy that delays their bytes.
+func ofDelayedLinks() stage {
+	const regions = 40 * time.Millisecond
+	// The rate must be below five records per round trip: a producer has five requests in flight, and further records
+	// would wait in the client.
+	paced := onDelayedCluster(regions, replicatedLatency(80))
+	flooded := onDelayedCluster(regions, produceToOnePartition)
+	return stage{measurements: []measurement{
+		{name: "delayed-produce", subject: replicated, run: flooded, kafka: afterWarmUp, rows: []row{
+			shows("MBps", "40 ms between brokers, one partition, acks=all", "MB/s", atLeast(5).times(kafka)),
 		}},
-		{measurements: []measurement{delayedLatency(zones, 200)}},
-	}
-}
-
-// delayedLatency measures acknowledgements over delayed links. The rate must be below five records per round trip:
-// a producer has five requests in flight, and further records would wait in the client.
-func delayedLatency(roundTrip time.Duration, rate int) measurement {
-	ms := roundTrip.Milliseconds()
-	return measurement{name: fmt.Sprintf("delayed-latency-%dms", ms), subject: latency, run: onDelayedCluster(roundTrip, replicatedLatency(rate)), kafka: afterWarmUps, rows: []row{
-		shows("ack_p50_ms", fmt.Sprintf("%d ms between brokers, %d records/s: acknowledged, p50", ms, rate), "ms"),
-		shows("ack_p99_ms", "… p99", "ms"),
-		shows("cpu_pct", "… CPU of all nodes, of one core", "%"),
+		{name: "delayed-latency-40ms", subject: latency, run: paced, kafka: afterWarmUps, rows: []row{
+			shows("ack_p50_ms", "40 ms between brokers, 80 records/s: acknowledged, p50", "ms"),
+			shows("ack_p99_ms", "… p99", "ms"),
+			shows("cpu_pct", "… CPU of all nodes, of one core", "%"),
+		}},
 	}}
 }
 

@@ -16,10 +16,10 @@ func ofLimits() stage {
 			shows("MBps", "… rate", "MB/s", asFast),
 		}}
 	}
-	var all []measurement
-	for _, codec := range []string{"gzip", "snappy", "lz4", "zstd"} {
-		all = append(all, large(codec, "batches that decompress to 5 MB, "+codec, codec, 1000, 5e6))
+	codec := func(name string) measurement {
+		return large(name, "batches that decompress to 5 MB, "+name, name, 1000, 5e6)
 	}
+	all := []measurement{onlyByName(codec("gzip")), codec("snappy"), onlyByName(codec("lz4")), codec("zstd")}
 	request := large("request", "requests of 12 MB without compression", "none", 1000, 12e6)
 	sessions := measurement{name: "limits-sessions", subject: limits, run: onNode(fullSessionCache), kafka: afterWarmUp,
 		rows: []row{shows("fetch_us", "2,000 idle consumers, 1,000 fetch sessions: CPU of a fetch", "µs", cheaper)}}

@@ -36,9 +36,9 @@ func ofMirror() []measurement {
 		}}
 	}
 	return []measurement{
-		copying("mirror-copy-0ms", "on loopback", 0),
+		onlyByName(copying("mirror-copy-0ms", "on loopback", 0)),
 		copying("mirror-copy-40ms", "over 40 ms", regions),
-		following("mirror-partitions", "20 topics of 100 partitions", 20),
+		onlyByName(following("mirror-partitions", "20 topics of 100 partitions", 20)),
 		following("mirror-topics", "2,000 topics of one partition", followedPartitions),
 	}
 }

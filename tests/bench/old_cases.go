@@ -19,6 +19,7 @@ type oldCase struct {
 	// work calls writeOld and then measureMove. It is nil in the quiet case.
 	work     func(*oldRound) error
 	compared bool // with Apache Kafka
+	byName   bool // see measurement
 	moreRows []row
 
 	partitions, replicas int  // of the old topic; the defaults are livePartitions and 1
@@ -37,14 +38,14 @@ var oldCases = []oldCase{
 	{name: "old-replicas", what: "new replicas copy old records", work: addReplicas, compared: true},
 	{name: "old-return", what: "a broker returns and catches up", work: returnBroker, replicas: 3, compared: true},
 	{name: "old-all-replicas", what: "all brokers copy old records from each other", work: addReplicas, partitions: 18, allLead: true},
-	{name: "old-replaced-disk", what: "a broker fills a replaced disk", work: replaceDisk, replicas: 3},
+	{name: "old-replaced-disk", what: "a broker fills a replaced disk", work: replaceDisk, replicas: 3, byName: true},
 	{name: "old-disk-move", what: "partitions move between disks", work: moveBetweenDisks, twoDisks: true},
 	{name: "old-compaction", what: "compaction", work: compactOld, partitions: 1, settings: frequentCleaning},
 	{name: "old-upload", what: "an upload to tiered storage", work: uploadOld, partitions: 1, needsS3: true},
-	{name: "old-backup", what: "a backup", work: backUpOld},
-	{name: "old-mirror", what: "a mirror", work: mirrorOld},
+	{name: "old-backup", what: "a backup", work: backUpOld, byName: true},
+	{name: "old-mirror", what: "a mirror", work: mirrorOld, byName: true},
 	{name: "old-same-consumer", what: "a consumer reads old records of the live partitions", work: consumeOld, samePartitions: true},
-	{name: "old-same-return", what: "a broker catches up in the live partitions", work: returnBroker, samePartitions: true},
+	{name: "old-same-return", what: "a broker catches up in the live partitions", work: returnBroker, samePartitions: true, byName: true},
 	{name: "old-both-topics", what: "the live consumer also reads an old topic", work: consumeBothTopics},
 	{name: "old-memory", what: "a consumer reads a topic of ten times the memory", work: consumeBeyondMemory, memoryBytes: smallMemoryBytes, moreRows: []row{
 		shows("newest_uncached_pct", "… the newest live record is not in the page cache", "%", atMost(0)),
@@ -59,7 +60,7 @@ const diskShareUnit = "× the disk's"
 func ofOldRecords() stage {
 	s := stage{apart: true}
 	for _, oc := range oldCases {
-		m := measurement{name: oc.name, subject: oldRecords, run: oc.run, kafka: noRound, rows: oc.rows()}
+		m := measurement{name: oc.name, subject: oldRecords, run: oc.run, kafka: noRound, byName: oc.byName, rows: oc.rows()}
 		if oc.compared {
 			m.kafka = afterWarmUp
 		}

@@ -25,6 +25,12 @@ type measurement struct {
 	rows   []row
 }
 
+// onlyByName returns a measurement that a complete run leaves out.
+func onlyByName(m measurement) measurement {
+	m.byName = true
+	return m
+}
+
 type figures map[string]float64
 
 // kafkaRounds says how often Apache Kafka makes a measurement.
