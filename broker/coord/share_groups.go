@@ -187,16 +187,24 @@ func (g shareGroups) startOffset(k sharestate.Key, leader ids.LeaderEpoch) (ids.
 			ts = replica.Earliest
 		}
 	}
+	return offsetOrEnd(ts, func(ts int64) (ids.Offset, bool, error) {
+		at, found, err := p.ListOffset(ts, replica.Uncommitted, leader)
+		return at.Offset, found, err
+	})
+}
+
+// offsetOrEnd returns the offset for a timestamp, or the end of the partition if all records are older.
+func offsetOrEnd(ts int64, listOffset func(ts int64) (ids.Offset, bool, error)) (ids.Offset, error) {
 	// The end is read first, so that the group does not skip a record that arrives during the search.
-	end, _, err := p.ListOffset(replica.Latest, replica.Uncommitted, leader)
+	end, _, err := listOffset(replica.Latest)
 	if ts == replica.Latest {
-		return end.Offset, err
+		return end, err
 	}
-	at, found, searchErr := p.ListOffset(ts, replica.Uncommitted, leader)
-	if searchErr == nil && !found { // all records are older than the requested time
-		return end.Offset, err
+	at, found, searchErr := listOffset(ts)
+	if searchErr == nil && !found {
+		return end, err
 	}
-	return at.Offset, searchErr
+	return at, searchErr
 }
 
 // isoDuration returns the value of an ISO 8601 duration with days, hours, minutes and seconds. Package

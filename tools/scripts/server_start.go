@@ -77,7 +77,7 @@ func startDaemon(ctx context.Context, c *call) error {
 	}()
 	select {
 	case <-ended:
-		return fmt.Errorf("The node has ended (%v). The last line of %s has the reason.", node.ProcessState, log.Name())
+		return fmt.Errorf("The node has ended (%v). The last line of %s says why.", node.ProcessState, log.Name())
 	case <-ctx.Done():
 	case <-time.After(earlyExitWindow):
 	}

@@ -88,7 +88,7 @@ func registryProblems(h extensions.RegistryHealth) (out []Finding) {
 	}
 	if h.Skipped > 0 {
 		add(SchemasSkipped, fmt.Sprintf("it skips %s of _schemas, the first at offset %d", human.Count(h.Skipped, "invalid record", "invalid records"), h.FirstSkipped),
-			"The broker's log has the reasons. Register missing schemas again, and let only registries write to that topic")
+			"The broker's log says why. Register missing schemas again, and let only registries write to that topic")
 	}
 	if h.LostID != 0 {
 		add(SchemasLost,

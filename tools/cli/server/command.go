@@ -36,7 +36,7 @@ func Command(version string) *cobra.Command {
 		Use:   "server [FILE] [--from-env] [--override key=value]...",
 		Short: "Run a node with a configuration file, or with environment variables",
 		Long: `Runs a node with a server.properties file of Apache Kafka, and logs to stdout. If
-the node cannot start, the last line has the reason and the fix.
+the node cannot start, the last line gives the cause and the fix.
   SIGTERM, SIGINT  clean shutdown with exit code 0, also during the start
   SIGHUP           with TLS or an audit log: read the certificates again and rotate
                    the audit log; otherwise like SIGTERM, but ignored under nohup
