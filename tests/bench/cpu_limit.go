@@ -24,7 +24,9 @@ func ofLimitedProduction() measurement {
 
 // limitedProduction is the measurement production in small containers, while each node compacts the same partition.
 func limitedProduction(b *bench, sw node.Software) (figures, error) {
-	const topic, warmUp = "compacted", 8 * time.Second
+	const topic = "compacted"
+	// The clients log in for about 2 s, and warm up for 8 s. An earlier compaction would escape the measurement.
+	const untilMeasured = 11 * time.Second
 	dir := filepath.Join(b.root, ".cache", "bench-certificates")
 	settings, err := securedSettings(dir)
 	if err == nil {
@@ -49,7 +51,7 @@ func limitedProduction(b *bench, sw node.Software) (figures, error) {
 	}
 	var compaction figures
 	cleaned := make(chan error)
-	time.AfterFunc(warmUp, func() {
+	time.AfterFunc(untilMeasured, func() {
 		var err error
 		compaction, err = (&lab{b, c.nodes[0], c.cl}).clean(topic)
 		cleaned <- err
