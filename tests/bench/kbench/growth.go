@@ -17,6 +17,10 @@ func measureGrowth(ctx context.Context, o options) error {
 	if at < 0 {
 		return fmt.Errorf("-grow: there is no size %q", o.grow)
 	}
+	// Waking a thread on another core can cost more than the request, and the scheduler places each server differently.
+	if err := shareOneCore(o.pid); err != nil {
+		return err
+	}
 	ctx, cancel := context.WithTimeout(ctx, retryLimit)
 	defer cancel()
 	dial := func(ctx context.Context, address string) (net.Conn, error) {
@@ -35,7 +39,7 @@ func measureGrowth(ctx context.Context, o options) error {
 }
 
 // compareCPU returns the servers' CPU seconds for one call of each function, as the median of some turns. A turn
-// costs more with background work, and less if the servers' threads need not be woken.
+// costs more with background work.
 func (o options) compareCPU(small, large func() error) (ofSmall, ofLarge float64, _ error) {
 	const turns, perTurn = 15, 8
 	var seconds [2][turns]float64
