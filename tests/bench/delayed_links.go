@@ -15,6 +15,8 @@ func ofDelayedLinks() stage {
 	// The rate must be below five records per round trip: a producer has five requests in flight, and further records
 	// would wait in the client.
 	paced := onDelayedCluster(regions, replicatedLatency(80))
+	// Apache Kafka answers the requests of a connection one after the other, and needs up to two round trips for each.
+	slow := onDelayedCluster(regions, replicatedLatency(5))
 	flooded := onDelayedCluster(regions, produceToOnePartition)
 	return stage{measurements: []measurement{
 		{name: "delayed-produce", subject: replicated, run: flooded, kafka: afterWarmUp, rows: []row{
@@ -24,6 +26,9 @@ func ofDelayedLinks() stage {
 			shows("ack_p50_ms", "40 ms between brokers, 80 records/s: acknowledged, p50", "ms"),
 			shows("ack_p99_ms", "… p99", "ms"),
 			shows("cpu_pct", "… CPU of all nodes, of one core", "%"),
+		}},
+		{name: "delayed-latency-40ms-slow", subject: latency, run: slow, kafka: afterWarmUp, rows: []row{
+			shows("ack_p50_ms", "40 ms between brokers, 5 records/s: acknowledged, p50", "ms"),
 		}},
 	}}
 }

@@ -155,6 +155,11 @@ func TestKafkasWinsAndTiesAreListed(t *testing.T) {
 	}
 }
 
+func TestKafkasWinNamesTheWorkOfItsRow(t *testing.T) {
+	rs := new(results).with("backlog-restart", kafka, "cached_MBps", 2).with("backlog-restart", gregor, "cached_MBps", 1)
+	wantParts(t, kafkaWins(rs), "| a backlog in the page cache after a restart: rate (MB/s) |")
+}
+
 func TestFilesNameTheCommit(t *testing.T) {
 	files := completeRun(t)
 	for _, file := range []string{pageFile, reportFile, "README.md"} {

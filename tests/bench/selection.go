@@ -51,7 +51,11 @@ var rateUnits = []string{"MB/s", "krec/s", "k/s", "1/s", "k", diskShareUnit}
 // It searches all rows, so that the selection cannot hide one.
 func kafkaWins(rs *results) (text string) {
 	for _, m := range measurements() {
+		var work string // a row that begins with "…" continues the last row that does not
 		for i, r := range m.rows {
+			if !strings.HasPrefix(r.what, "…") {
+				work, _, _ = strings.Cut(r.what, ":")
+			}
 			lower, higher := rs.values(m, r, gregor), rs.values(m, r, kafka) // if gregor wins
 			if slices.Contains(rateUnits, r.unit) {
 				lower, higher = higher, lower
@@ -59,7 +63,6 @@ func kafkaWins(rs *results) (text string) {
 			if len(lower) == 0 || len(higher) == 0 || slices.Max(lower) < slices.Min(higher) {
 				continue
 			}
-			work, _, _ := strings.Cut(m.rows[0].what, ":")
 			text += rs.comparison(m, i, strings.Replace(r.what, "…", work+":", 1))
 		}
 	}
