@@ -92,10 +92,14 @@ func (r *run) checkIdle(fresh history.Usage) error {
 	})
 }
 
+// lastTimer is the time in which the timers of a closed node fire for the last time. Until then they keep the node in memory.
+// The lock of a share group and log.dir.failure.timeout.ms each take 30 s.
+const lastTimer = time.Minute
+
 // checkClosed waits until the process uses no more than before the cluster was started.
 func checkClosed(before history.Usage, patience time.Duration) error {
 	before.HeapBytes += 4 << 20 // tables of codecs and certificates are built at their first use
-	if err := load.Await(patience, "the end of everything that the cluster had started", func(context.Context) error { return checkUsage("after Close", before) }); err != nil {
+	if err := load.Await(max(patience, lastTimer), "the end of everything that the cluster had started", func(context.Context) error { return checkUsage("after Close", before) }); err != nil {
 		return fmt.Errorf("leak: %w", err)
 	}
 	return nil
