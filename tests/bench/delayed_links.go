@@ -15,7 +15,7 @@ func ofDelayedLinks() stage {
 	// The rate must be below five records per round trip: a producer has five requests in flight, and further records
 	// would wait in the client.
 	paced := onDelayedCluster(regions, replicatedLatency(80))
-	// Apache Kafka answers the requests of a connection one after the other, and each takes at least a round trip.
+	// Apache Kafka answers the requests of a connection one after the other, and each request takes at least a round trip.
 	slow := onDelayedCluster(regions, replicatedLatency(5))
 	flooded := onDelayedCluster(regions, produceToOnePartition)
 	return stage{measurements: []measurement{

@@ -155,7 +155,7 @@ func TestKafkasWinsAndTiesAreListed(t *testing.T) {
 	}
 }
 
-func TestKafkasWinNamesTheWorkOfItsRow(t *testing.T) {
+func TestKafkasWinsLabelAContinuedRow(t *testing.T) {
 	rs := new(results).with("backlog-restart", kafka, "cached_MBps", 2).with("backlog-restart", gregor, "cached_MBps", 1)
 	wantParts(t, kafkaWins(rs), "| a backlog in the page cache after a restart: rate (MB/s) |")
 }

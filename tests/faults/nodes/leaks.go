@@ -92,14 +92,16 @@ func (r *run) checkIdle(fresh history.Usage) error {
 	})
 }
 
-// lastTimer is the time in which the timers of a closed node fire for the last time. Until then they keep the node in memory.
-// The lock of a share group and log.dir.failure.timeout.ms each take 30 s.
-const lastTimer = time.Minute
+// minWaitAfterClose exists because a pending timer keeps a closed node in memory. The timers of a share group's
+// record locks and of log.dir.failure.timeout.ms run for 30 s.
+const minWaitAfterClose = time.Minute
 
 // checkClosed waits until the process uses no more than before the cluster was started.
 func checkClosed(before history.Usage, patience time.Duration) error {
 	before.HeapBytes += 4 << 20 // tables of codecs and certificates are built at their first use
-	if err := load.Await(max(patience, lastTimer), "the end of everything that the cluster had started", func(context.Context) error { return checkUsage("after Close", before) }); err != nil {
+	limit := max(patience, minWaitAfterClose)
+	released := func(context.Context) error { return checkUsage("after Close", before) }
+	if err := load.Await(limit, "the cluster to release its goroutines, files and memory", released); err != nil {
 		return fmt.Errorf("leak: %w", err)
 	}
 	return nil

@@ -105,8 +105,8 @@ public class RaftClusterInvocationContext implements TestTemplateInvocationConte
             groupPrincipals = GroupPrincipals.replaceBuilder(s);
             String test = c.getRequiredTestMethod().getName();
             s.metrics = !test.equals("testInternalConfigsDoNotReturnForDescribeConfigs"); // it fails if a key of gregor is set
-            // The consumers of these tests have a rebalance timeout below their heartbeat interval. If one misses the first
-            // generation, they remove each other forever, also with Apache Kafka. The tests' own delay of 10 ms is too short.
+            // The consumers of these tests have a rebalance timeout below their heartbeat interval. If a consumer misses the
+            // first generation, the group rebalances forever, also with Apache Kafka. The tests' own delay of 10 ms is too short.
             if (test.endsWith("ClassicConsumerMultiConsumerSessionTimeoutTest")) s.properties.put("group.initial.rebalance.delay.ms", "1000");
             cluster = new Cluster(s);
             if (test.startsWith("testRenewAcknowledgement")) showRenewals();
