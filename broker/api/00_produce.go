@@ -219,6 +219,9 @@ func (p *produceCall) append(n int, t *kmsg.ProduceRequestTopic, in *kmsg.Produc
 			p.c.Conn.Yield()
 			p.leadershipFailed = part.AwaitLeadership()
 		}
+		if part.PausesAppends() {
+			p.c.Conn.Yield()
+		}
 		seen, err = p.validateSchemas(part, v)
 	}
 	if err != nil {

@@ -27,6 +27,8 @@ const (
 	startRetry = 100 * time.Millisecond
 	// firstReachPoll is the time after which a broker asks again whether the others have connected to it. It doubles each time.
 	firstReachPoll = 5 * time.Millisecond
+	// The time between two heartbeats while a leadership transfer is not ready doubles between these limits.
+	firstTransferPoll, maxTransferPoll = time.Millisecond, 50 * time.Millisecond
 )
 
 // run is the goroutine that owns the state.
@@ -76,6 +78,7 @@ type loop struct {
 	released         bool // the controller allows the broker to stop
 	prompts          int  // value of mailbox.prompts when the last heartbeat was sent
 	reachPolls       int  // number of responses in a row that have named brokers which have not connected to this one
+	transferPolls    int  // number of heartbeats in a row that have named transfers which are not ready
 	// slowHeartbeats is the number of heartbeats in a row that have taken at least HeartbeatTimeout.
 	slowHeartbeats int
 	// directoriesAdded is true when the controller has accepted the broker's log directories, but the
@@ -145,6 +148,8 @@ func (l *loop) sendHeartbeat() time.Duration {
 	case err != nil:
 		l.unfenceRequested = false
 		return l.retryAfter()
+	case l.transferPolls > 0:
+		return backoff.Delay(firstTransferPoll, maxTransferPoll, l.transferPolls)
 	case l.leaving:
 		return shutdownPoll
 	case l.unfenceRefused:
@@ -183,6 +188,9 @@ func (l *loop) heartbeat(mail *mailbox) *kmsg.BrokerHeartbeatRequest {
 	if len(mail.incomplete)+len(mail.logEnds) > 0 {
 		extensions.SetLogEnds(&req.UnknownTags, slices.Concat(mail.incomplete, mail.logEnds))
 	}
+	if l.o.Leader != nil {
+		l.reportTransfers(req)
+	}
 	if l.State() == Running && l.o.Links != nil {
 		report := l.o.Links()
 		report.IntervalMs = l.o.HeartbeatInterval.Milliseconds()
@@ -194,6 +202,17 @@ func (l *loop) heartbeat(mail *mailbox) *kmsg.BrokerHeartbeatRequest {
 		extensions.HealthTag.Set(&req.UnknownTags, report)
 	}
 	return req
+}
+
+// reportTransfers must be called after the mailbox was read, so that the list covers all announcements up to the
+// heartbeat's metadata offset.
+func (l *loop) reportTransfers(req *kmsg.BrokerHeartbeatRequest) {
+	unready := l.o.Leader.UnreadyTransfers()
+	extensions.UnreadyTransfersTag.Set(&req.UnknownTags, unready)
+	l.transferPolls++
+	if len(unready) == 0 {
+		l.transferPolls = 0
+	}
 }
 
 // retryAfter returns the time between a failed heartbeat and the next one. This time is short while

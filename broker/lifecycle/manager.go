@@ -15,6 +15,7 @@ import (
 	"github.com/gregorbroker/gregor/broker/replica/authority"
 	"github.com/gregorbroker/gregor/broker/tasks"
 	"github.com/gregorbroker/gregor/controller/image"
+	"github.com/gregorbroker/gregor/controller/records"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
@@ -53,6 +54,8 @@ type Leader interface {
 	PrepareHeartbeat(*extensions.HealthReport)
 	HeartbeatAnswered(authority.Response)
 	Contact() authority.Contact
+	// UnreadyTransfers returns the value of extensions.UnreadyTransfersTag. It waits for no disk.
+	UnreadyTransfers() []ids.TopicIDPartition
 }
 
 // Options of a Manager.
@@ -131,7 +134,7 @@ type mailbox struct {
 	// incomplete and logEnds are the results of Options.Logs. incomplete is sent until the broker is unfenced.
 	incomplete, logEnds []extensions.LogEnd
 	// prompts counts the events after which a heartbeat is sent at once: another broker has entered
-	// controlled shutdown or was fenced, there are new log ends, or HeartbeatNow was called.
+	// controlled shutdown or was fenced, there are new log ends or leadership transfers, or HeartbeatNow was called.
 	prompts int
 	// interrupt cancels the pending request when Shutdown is called. A controller that does not answer
 	// therefore cannot delay a shutdown.
@@ -203,7 +206,7 @@ func (m *Manager) Publish(d *image.Delta, img *image.Image) {
 	m.mail.fenced = !m.mail.registered || b.Fenced
 	m.mail.cordonsSupported = mv.SupportsCordonedDirs()
 	m.mail.directoriesMissing = m.mail.registered && mv.SupportsDirectories() && len(b.Directories) == 0
-	if m.othersShutDown(d) {
+	if m.othersShutDown(d) || m.mustTransfer(d, img) {
 		m.mail.prompts++
 	}
 	if !m.mail.fenced {
@@ -224,6 +227,11 @@ func (m *Manager) othersShutDown(d *image.Delta) bool {
 	return d.Cluster() != nil && slices.ContainsFunc(d.Cluster().Brokers, func(c image.BrokerChange) bool {
 		return c.New != nil && c.New.ID != m.o.Node && (c.New.InControlledShutdown && !c.New.Fenced || c.New.Fenced && c.Old != nil && !c.Old.Fenced)
 	})
+}
+
+// mustTransfer reports whether the controller waits until this broker has prepared a leadership transfer.
+func (m *Manager) mustTransfer(d *image.Delta, img *image.Image) bool {
+	return slices.ContainsFunc(d.Transfers(), func(t records.LeaderTransfer) bool { return img.Topics.LeaderBefore(t) == m.o.Node })
 }
 
 // ReadyToUnfence must be called when all other parts of the broker are ready to serve clients.

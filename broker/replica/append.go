@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/gregorbroker/gregor/broker/replica/authority"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/partlog"
@@ -15,7 +14,7 @@ import (
 // Append appends batches to a partition that this broker leads. It calls done() exactly once: on this
 // goroutine if the result is known at once, otherwise on the goroutine that advances the high
 // watermark or flushes the log. Append writes the assigned offsets into the given bytes, and does not use
-// these bytes after it has returned.
+// these bytes after it has returned. It blocks while a leadership transfer pauses the partition.
 func (m *Manager) Append(tp ids.TopicPartition, batches []byte, o AppendOptions, done func(AppendResult)) {
 	p, err := m.Get(tp)
 	if err != nil {
@@ -41,7 +40,7 @@ func (p *Partition) Append(batches []byte, o AppendOptions, done func(AppendResu
 	if result.skipped {
 		done = skippedMarker{p, p.core.role.epoch, p.m.opts.Monotonic(), done}.answer
 	}
-	held := o.Acks == 1 && p.May(authority.AckUnreplicated, ids.NoEpoch) != nil
+	held := o.Acks == 1 && !p.mayAckUnreplicated()
 	if held {
 		p.m.Impairments.holdsWrites.Store(true)
 	}

@@ -42,6 +42,7 @@ func (m *Manager) Apply(d *image.Delta, img *image.Image) {
 		m.assignPartitions(local.Followers)
 	}
 	m.assignPartitions(retiered)
+	m.beginTransfers(d.Transfers())
 	if !m.registered.Load() && m.isRegistered(img) {
 		m.registered.Store(true)
 		m.announceLeaderships()

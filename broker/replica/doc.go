@@ -23,6 +23,7 @@
 // Leadership, about which package authority decides:
 //
 //	leadership.go, await_leadership.go         what a leader may do; requests that arrive before the metadata
+//	leader_transfer.go                         lets the followers catch up before a planned election
 //	heartbeats.go, fetch_times.go              the events for package authority
 //	controller_reports.go, alter_partition.go  report ISR changes and log directories to the controller
 //	log_end_reports.go                         reports log ends for an unclean recovery

@@ -20,6 +20,7 @@ import (
 // The gate, lockForAppend, looks at the replica. A read passes admitRead, which has the same reasons except that of acks=all.
 //
 //	the log directory has failed, or its disk hangs       KAFKA_STORAGE_ERROR      refusal
+//	the controller has announced a successor              the append waits         leader_transfer.go
 //	another broker leads, or the replica is removed       NOT_LEADER_OR_FOLLOWER   writableLocked
 //	too few replicas are in sync for acks=all             NOT_ENOUGH_REPLICAS      core.checkAppend
 //	another broker may have been elected                  NOT_LEADER_OR_FOLLOWER   May
@@ -63,6 +64,11 @@ func (p *Partition) lockForAppend(o AppendOptions, size int) (*partlog.Log, ids.
 		return nil, p.m.leaderOf(p.TP()), err
 	}
 	p.mu.Lock()
+	if t := p.transfer.Load(); t.pauses() {
+		p.mu.Unlock()
+		t.awaitEndOfPause(o.Wakes)
+		p.mu.Lock()
+	}
 	log, err := p.writableLocked(o)
 	if err == nil {
 		return log, ids.LeaderAndEpoch{}, nil

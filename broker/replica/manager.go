@@ -73,6 +73,7 @@ type Manager struct {
 	maxLag     atomic.Int64                        // replica.lag.time.max.ms
 	fetches    fetchTimes
 	heartbeats heartbeats
+	transfers  transfers
 	quotas     replicationQuotas
 	counts     ReplicationCounts
 	work       backgroundWork

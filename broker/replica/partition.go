@@ -44,6 +44,8 @@ type Partition struct {
 	wasInSync atomic.Bool  // this process has had the replica in the ISR, before the latest change of the partition
 	proposing atomic.Bool  // the controller may have a larger ISR than the metadata, see core.proposed
 
+	transfer atomic.Pointer[transfer] // nil unless the controller has announced a successor
+
 	// readAt is the time of the last read by a consumer from this follower, in ms since 1970.
 	readAt atomic.Int64
 	lag    atomic.Int64 // see Stats.Lag
@@ -82,7 +84,7 @@ type Partition struct {
 // unacked is an append whose producer has not been answered yet.
 type unacked struct {
 	origin partlog.Origin
-	held   bool // has acks=1, and waits for the followers or for authority.AckUnreplicated
+	held   bool // has acks=1, and waits for the followers or for mayAckUnreplicated
 	last   ids.Offset
 	result AppendResult
 	done   func(AppendResult)
@@ -343,6 +345,9 @@ func (p *Partition) assign(reg *image.Partition) (transition, error) {
 	p.epochStart.Store(int64(p.core.epochStart))
 	p.integrity.assignedLocked(t)
 	p.role.Store(&r)
+	if planned := p.transfer.Load(); planned != nil && (reg == nil || r.epoch > planned.epoch) {
+		planned.end()
+	}
 	if t.newEpoch && p.integrity.load().HasLacked() {
 		p.requestRepair()
 	}

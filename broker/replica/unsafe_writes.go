@@ -39,11 +39,16 @@ func (m *Manager) unsafeTopics() (topics []ids.TopicID) {
 	return topics
 }
 
-// releaseHeldWrites answers the writes with acks=1 that have waited for authority.AckUnreplicated. They have no timeout,
+// mayAckUnreplicated reports whether a write with acks=1 may be answered before the followers have it.
+func (p *Partition) mayAckUnreplicated() bool {
+	return !p.transfer.Load().holdsAcks() && p.May(authority.AckUnreplicated, ids.NoEpoch) == nil
+}
+
+// releaseHeldWrites answers the writes with acks=1 that have waited for mayAckUnreplicated. They have no timeout,
 // and the high watermark stands still below min.insync.replicas.
 func (p *Partition) releaseHeldWrites() {
 	p.mu.Lock()
-	mustWait := p.May(authority.AckUnreplicated, ids.NoEpoch) != nil
+	mustWait := !p.mayAckUnreplicated()
 	var released completedAppends
 	p.unacked = slices.DeleteFunc(p.unacked, func(u unacked) bool {
 		if !u.held {

@@ -64,6 +64,7 @@ type core struct {
 	pending        *image.Image
 	queue          []appended     // uncommitted batches, oldest first
 	pendingReplies []pendingReply // sorted by offset
+	postponed      postponedRequests
 	// nextTimeout is not later than the first timeout in pendingReplies.
 	nextTimeout  int64
 	appendOffset ids.Offset // lowest offset that the next batch may get

@@ -105,6 +105,9 @@ func (c *core) stepDown() {
 	for _, p := range c.pendingReplies {
 		c.publish(publication{replies: []func(){func() { p.reply(nil, ErrNotController) }}})
 	}
+	for _, p := range c.postponed.take() {
+		p.reply(nil, ErrNotController)
+	}
 	c.epoch, c.pending, c.queue, c.pendingReplies, c.sessions, c.index = notLeading, nil, nil, nil, nil, nil
 }
 

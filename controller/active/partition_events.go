@@ -41,7 +41,7 @@ func (a *affected) add(tp ids.TopicPartition, broker ids.NodeID) {
 	}
 }
 
-// observe records the events in one batch of a decision, and schedules the return of preferred leaders.
+// observe records the events in one batch of a decision, and schedules the elections that they allow.
 func (c *core) observe(d *decide.Decision, topics *image.TopicsDelta, now int64) {
 	if topics == nil {
 		return
@@ -53,6 +53,9 @@ func (c *core) observe(d *decide.Decision, topics *image.TopicsDelta, now int64)
 				continue
 			}
 			c.observePartition(d, t.New, p)
+			if decide.MayCompleteReassignment(p.New) {
+				c.tasks[reassignTask].due = now
+			}
 			first := p.New.Preferred()
 			if p.New.Leader != first && slices.Contains(p.New.ISR, first) && (!slices.Contains(p.Old.ISR, first) || d.Rebalances) {
 				c.balanceSoon(now)

@@ -21,8 +21,9 @@ func (c *core) tick(now int64) (next int64) {
 	if c.epoch == notLeading {
 		return next
 	}
-	next = min(next, c.expire(now))
 	next = min(next, c.fenceExpired(now))
+	next = min(next, c.retryPostponed(now))
+	next = min(next, c.expire(now))
 	next = min(next, c.runTasks(now))
 	if next > now { // otherwise a task continues at once, and its partitions belong into the same line
 		c.logEvents()
@@ -76,11 +77,14 @@ type periodicTask struct {
 	every  int64 // interval in ms; 0 = no interval, so each run is scheduled separately
 	decide func(*decide.Env) (d decide.Decision, more bool)
 	due    int64 // time of the next run in ms, or noDeadline
+	// awaitsLeaders is set if the latest run has left out elections that wait for their leaders.
+	awaitsLeaders bool
 }
 
 // The periodic tasks, in the order in which they run when several are due.
 const (
-	balanceTask = iota
+	reassignTask = iota
+	balanceTask
 	electTask
 	expireTokensTask
 	purgeTask
@@ -96,6 +100,7 @@ type periodicTasks [periodicTaskCount]periodicTask
 // partitions without a leader runs at once, because the previous controller may have failed
 // before it elected all leaders.
 func (c *core) scheduleTasks(now int64) {
+	c.tasks[reassignTask] = periodicTask{name: "complete-reassignments", decide: decide.CompleteReassignments, due: now}
 	c.tasks[balanceTask] = periodicTask{name: "balance-leaders", every: c.o.BalanceInterval.Milliseconds(), decide: decide.BalanceLeaders}
 	c.tasks[balanceTask].schedule(now)
 	c.balanceSoon(now)
@@ -189,13 +194,17 @@ func (c *core) runTasks(now int64) (next int64) {
 		if x.due > now {
 			continue
 		}
-		more := false
+		more, retryAt := false, int64(0)
 		c.request(func(e *decide.Env) (d decide.Decision, _ error) {
 			d, more = x.decide(e)
+			retryAt = d.RetryAt
 			c.log.Debug("Ran a periodic task", zap.String("task", x.name), zap.Int("records", len(d.Records)))
 			return d, nil
 		}, ignore, now)
 		x.schedule(now)
+		if x.awaitsLeaders = retryAt > 0; x.awaitsLeaders {
+			x.due = min(x.due, retryAt)
+		}
 		if more {
 			x.due = now
 		}

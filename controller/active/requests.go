@@ -42,7 +42,9 @@ func (c *core) requestWithin(cmd Command, until int64, reply Reply, now int64) {
 		c.noOp(now)
 	}
 	from := len(c.pendingReplies)
-	c.request(cmd, reply, now)
+	if retryAt := c.request(cmd, reply, now); retryAt > 0 {
+		c.postponed.add(postponedRequest{cmd, reply, until}, retryAt)
+	}
 	for i := from; i < len(c.pendingReplies); i++ {
 		c.pendingReplies[i].until = until
 	}
@@ -68,17 +70,20 @@ func (c *core) expire(now int64) (next int64) {
 	return c.nextTimeout
 }
 
-// request() runs a command, appends the resulting records, and replies after they are committed.
-func (c *core) request(cmd Command, reply Reply, now int64) {
+// request() runs a command, appends the resulting records, and replies after they are committed. If the decision is
+// postponed, it does not reply, and returns the time by which the command must run again. Otherwise it returns 0.
+func (c *core) request(cmd Command, reply Reply, now int64) (retryAt int64) {
 	if c.epoch == notLeading || c.isDeposed {
 		reply(nil, ErrNotController)
-		return
+		return 0
 	}
 	d, err := c.decide(cmd, now)
 	if err == nil {
 		err = c.execute(&d, now)
 	}
 	switch {
+	case err == nil && d.Postponed:
+		return d.RetryAt
 	case err == nil:
 		// The decision is based on the pending image. So even a response without records must wait until the
 		// pending image is committed.
@@ -95,6 +100,7 @@ func (c *core) request(cmd Command, reply Reply, now int64) {
 			reply(nil, err)
 		})
 	}
+	return 0
 }
 
 // clientError returns the error for the client. An unexpected error is logged and becomes
@@ -167,6 +173,10 @@ func (c *core) execute(d *decide.Decision, now int64) error {
 		c.tasks[purgeTask].due = min(c.tasks[purgeTask].due, now+minPurgeInterval)
 	}
 	c.sessions.Apply(d.Session, first-1, c.appendOffset-1)
+	c.sessions.NoteTransfers(d, c.appendOffset-1, now)
+	if d.Session != nil && c.sessions.AwaitsLeader(d.Session.Broker, now) {
+		c.retryElections(now)
+	}
 	return nil
 }
 

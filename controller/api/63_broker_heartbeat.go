@@ -51,6 +51,7 @@ func (s *Server) decideHeartbeat(r *request, req *kmsg.BrokerHeartbeatRequest) {
 	}
 	command(s.parts.Active, func(e *decide.Env, req *kmsg.BrokerHeartbeatRequest) (decide.Decision, error) {
 		e.Sessions.Renew(id, req.BrokerEpoch, e.Now)
+		e.Sessions.ObserveReadiness(req)
 		var changes health.Changes
 		if s.parts.Heartbeats != nil {
 			changes = decide.ObserveHealth(e, id, req.BrokerEpoch, report)

@@ -31,7 +31,7 @@ func (r *request) decideAndRecord(e *decide.Env, f func() (decide.Decision, erro
 		return decide.Decision{}, errLate
 	}
 	d, err := f()
-	if err != nil || r.auditor == nil || len(d.Records) == 0 {
+	if err != nil || r.auditor == nil || len(d.Records) == 0 || d.Postponed {
 		return d, err
 	}
 	if !r.isChange() {

@@ -62,7 +62,7 @@ func AutomaticMoves(e *Env, s BalancerStep) (d Decision, started []balance.Move)
 		e.setConfig(&d, res, followersKey, balance.Controller.Replace(now[followersKey], throttles.Followers[name]))
 	}
 	e.setRates(&d, throttles.Brokers, s)
-	return d, started
+	return e.afterTransfers(d), started
 }
 
 func (e *Env) stillFits(m balance.Move) bool {

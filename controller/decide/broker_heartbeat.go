@@ -16,7 +16,7 @@ import (
 //	fenced      → unfenced     the broker asks to be unfenced, and has read its own registration
 //	fenced      → shutdownNow  the broker asks to shut down
 //	unfenced    → fenced       the broker asks to be fenced
-//	unfenced    → controlled   the broker asks to shut down, and leads partitions
+//	unfenced    → controlled   the broker asks to shut down, and has prepared the transfer of the partitions that it leads
 //	unfenced    → shutdownNow  the broker asks to shut down, and leads no partition
 //	controlled  → shutdownNow  the broker leads no partition, and all other brokers know the new leaders
 type brokerState uint8
@@ -49,6 +49,7 @@ func BrokerHeartbeat(e *Env, req *kmsg.BrokerHeartbeatRequest, draining ...exten
 	if postponed {
 		next = now
 	}
+	awaitsTransfers := false
 	if next != now {
 		switch next {
 		case stateFenced, stateShutdownNow:
@@ -56,21 +57,24 @@ func BrokerHeartbeat(e *Env, req *kmsg.BrokerHeartbeatRequest, draining ...exten
 		case stateUnfenced:
 			e.unfence(&d, b, req.OfflineLogDirs)
 		case stateControlled:
-			e.enterShutdown(&d, b)
+			awaitsTransfers = !e.stepDown(&d, b.ID, func(changes *Decision) { e.enterShutdown(changes, b) })
 		}
+	}
+	if awaitsTransfers {
+		next = now
 	}
 	fenced := next == stateFenced || next == stateShutdownNow
 	d.Session = &SessionUpdate{Broker: b.ID, Epoch: b.Epoch, Heartbeat: true, MetadataOffset: req.CurrentMetadataOffset, OfflineDirs: req.OfflineLogDirs,
 		Fenced: fenced, ShuttingDown: next == stateControlled, Gone: next == stateShutdownNow, LogEnds: ends}
-	d.Session.Drains = next == stateUnfenced && len(draining) > 0
+	d.Session.Drains = next == stateUnfenced && (len(draining) > 0 || awaitsTransfers && e.Sessions.drains(b.ID))
 	d.Orderly = req.WantShutdown || d.Session.Drains
 	if !postponed {
 		e.updateDirectories(&d, b, req)
 	}
-	if d.Session.Drains && len(d.Records) == 0 {
-		e.handOverEarly(&d, b, draining)
+	if d.Session.Drains && !awaitsTransfers && len(d.Records) == 0 {
+		e.stepDown(&d, b.ID, func(changes *Decision) { e.handOverEarly(changes, b, draining) })
 	}
-	if next == stateUnfenced && len(d.Records) == 0 {
+	if next == stateUnfenced && !awaitsTransfers && len(d.Records) == 0 {
 		e.giveWay(&d, b.ID)
 	}
 	resp := req.ResponseKind().(*kmsg.BrokerHeartbeatResponse)

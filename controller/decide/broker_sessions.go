@@ -28,6 +28,9 @@ type Sessions struct {
 	// inherited is set if brokers had registered before this controller became active.
 	inherited bool
 	isrs      isrHistory
+	transfers map[partitionKey]transfer // the latest announcement for each partition
+	// transfersSwept is the time at which old announcements were last removed.
+	transfersSwept int64
 
 	unfenced   []unfencedSession // sorted by id
 	unfencedOf *image.Cluster    // the registrations in `unfenced`; nil after a session was added, replaced or removed
@@ -70,6 +73,7 @@ type session struct {
 	applied, formerlyApplied int64
 	// leadsNoneOf is the version of the topics in which this impaired broker was found to lead no partition.
 	leadsNoneOf weak.Pointer[image.Topics]
+	readiness   readiness
 }
 
 // Special values of session.fencedAt.
@@ -111,6 +115,7 @@ type SessionUpdate struct {
 // start at the current time, which is the parameter `now` (ms).
 func NewSessions(img *image.Image, sessionMs, now int64) *Sessions {
 	l := &Sessions{sessionMs: sessionMs, brokers: map[ids.NodeID]*session{}, inherited: img.Cluster.Brokers() > 0}
+	l.transfers = map[partitionKey]transfer{}
 	l.isrs, l.Health = isrHistory{}, health.New(l.timeout)
 	img.Cluster.EachBroker(func(b *image.Broker) bool {
 		s := newSession()

@@ -45,7 +45,7 @@ func ElectLeaders(e *Env, req *kmsg.ElectLeadersRequest) (Decision, error) {
 	if len(d.Records) > MaxRecords {
 		return Decision{}, errTooManyRecords()
 	}
-	return d, nil
+	return e.afterTransfers(d), nil
 }
 
 // electAll runs an election for every partition of the cluster. The response lists all topics,
@@ -82,9 +82,12 @@ func (e *Env) electLeader(d *Decision, topic *image.Topic, name string, index in
 		return errorf(kerr.ElectionNotNeeded, "%s", electionNotNeeded)
 	}
 	c := e.newChange(p, e.minISR(topic), e.active)
-	c.election = how
+	c.election, c.isPlanned = how, true
 	r := c.record(topic.ID, index)
 	switch {
+	case r != nil && e.transferOf(r).state == successorLags:
+		return errorf(kerr.PreferredLeaderNotAvailable,
+			"Broker %d has not copied all records that were acknowledged with acks=1, and the election would lose them. Try again later.", r.Leader)
 	case r != nil:
 		d.add(r, e.mv().PartitionVersion())
 		return nil

@@ -81,6 +81,12 @@ type Decision struct {
 	Reply   kmsg.Response
 	// Session is the change to Sessions; nil for none.
 	Session *SessionUpdate
+	// RetryAt is set if the decision has left out elections that wait for their leaders (leader_transfers.go). The caller
+	// repeats the decision at that time, and after each heartbeat for which Sessions.AwaitsLeader is true.
+	RetryAt int64
+	// Postponed is set if the request has no response yet. The records then only announce transfers.
+	Postponed bool
+	transfers []transfer // those that Records announce
 	// Orderly is set if replicas leave ISRs because their broker was stopped on purpose.
 	Orderly bool
 	// Rebalances is set if the automatic balancer changes preferred leaders, which must then be elected soon.

@@ -290,6 +290,7 @@ func (e *Env) apply(t failer, d Decision) {
 	}
 	e.ObservePartitions(delta.Topics())
 	e.Sessions.Apply(d.Session, first-1, e.NextOffset-1)
+	e.Sessions.NoteTransfers(&d, e.NextOffset-1, e.Now)
 }
 
 // join registers a broker, unfences it and returns its epoch.
@@ -313,6 +314,7 @@ func (e *Env) heartbeat(t failer, id int32, epoch int64, change func(*kmsg.Broke
 		change(req)
 	}
 	e.Sessions.Renew(ids.NodeID(id), epoch, e.Now)
+	e.Sessions.ObserveReadiness(req)
 	d, err := BrokerHeartbeat(e, req)
 	if err != nil {
 		t.Fatal(err)

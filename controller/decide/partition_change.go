@@ -45,6 +45,8 @@ type change struct {
 	minISR     int
 	elrEnabled bool
 	election   election
+	// isPlanned is set if the caller waits for the leader before it appends an election (leader_transfers.go).
+	isPlanned bool
 	// The target state. Initially it is equal to the current state.
 	isr, replicas, adding, removing []ids.NodeID
 	recovering                      bool
@@ -223,7 +225,7 @@ func (c *change) isEmpty(r *records.PartitionChangeRecord) bool {
 
 // completeReassignment completes a reassignment when every added replica is in sync. If the
 // reassignment decreases the replication factor, all remaining replicas must be in sync too, because
-// the removed replicas leave the ISR.
+// the removed replicas leave the ISR. A working leader is removed only by a planned change, such as CompleteReassignments.
 func (c *change) completeReassignment() {
 	if len(c.adding)+len(c.removing) == 0 {
 		return
@@ -237,7 +239,8 @@ func (c *change) completeReassignment() {
 	switch {
 	case len(c.removing) > 0 && (len(isr) == 0 || len(replicas) == 0),
 		!containsAll(isr, adding),
-		len(adding) < len(c.removing) && !containsAll(isr, replicas):
+		len(adding) < len(c.removing) && !containsAll(isr, replicas),
+		leaves(c.p.Leader) && !c.isPlanned && c.canLead(c.p.Leader) && c.env.Sessions.preparesTransfers(c.p.Leader):
 		return
 	}
 	c.isr, c.replicas, c.adding, c.removing = isr, replicas, nil, nil

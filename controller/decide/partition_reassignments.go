@@ -37,7 +37,7 @@ func AlterPartitionReassignments(e *Env, req *kmsg.AlterPartitionAssignmentsRequ
 		}
 		resp.Topics = append(resp.Topics, out)
 	}
-	return d, nil
+	return e.afterTransfers(d), nil
 }
 
 // reassign appends the change of one partition. If the parameter `replicas` is nil, reassign cancels
@@ -55,6 +55,7 @@ func (e *Env) reassign(d *Decision, name string, index int32, replicas []int32, 
 		return &Error{Code: kerr.UnknownServerError.Code}
 	}
 	c := e.newChange(p, e.minISR(topic), e.active)
+	c.isPlanned = true
 	var err *Error
 	if replicas == nil {
 		err = e.revert(c, name, index)

@@ -15,6 +15,7 @@ const maxElections = 1000
 // (auto.leader.rebalance.enable). It changes at most maxElections partitions; if this limit is
 // reached, the second result is true.
 func BalanceLeaders(e *Env) (d Decision, more bool) {
+	elections := plannedElections{env: e, isOptional: true}
 	e.Image.Topics.Each(func(t *image.Topic) bool {
 		for i, p := range t.Partitions {
 			if !p.HasLeader() || p.Leader == p.Preferred() || !slices.Contains(p.ISR, p.Preferred()) {
@@ -26,14 +27,34 @@ func BalanceLeaders(e *Env) (d Decision, more bool) {
 			}
 			c := e.newChange(p, e.minISR(t), e.active)
 			c.election = preferred
-			e.elect(&d, c, t.ID, int32(i))
-			if len(d.Records) >= maxElections {
+			if !elections.add(c, t.ID, int32(i)) {
 				return false
 			}
 		}
 		return true
 	})
-	return d, len(d.Records) >= maxElections
+	return elections.decision()
+}
+
+// CompleteReassignments completes the reassignments that only wait for the transfer of their leadership. Its results are
+// those of BalanceLeaders.
+func CompleteReassignments(e *Env) (d Decision, more bool) {
+	elections := plannedElections{env: e}
+	e.Image.Topics.Each(func(t *image.Topic) bool {
+		for i, p := range t.Partitions {
+			if MayCompleteReassignment(p) && !elections.add(e.newChange(p, e.minISR(t), e.active), t.ID, int32(i)) {
+				return false
+			}
+		}
+		return true
+	})
+	return elections.decision()
+}
+
+// MayCompleteReassignment reports whether CompleteReassignments may change a partition.
+func MayCompleteReassignment(p *image.Partition) bool {
+	lags := func(r ids.NodeID) bool { return !slices.Contains(p.ISR, r) && !slices.Contains(p.Removing, r) }
+	return slices.Contains(p.Removing, p.Leader) && !slices.ContainsFunc(p.Adding, lags)
 }
 
 // ElectLeaderless elects leaders for partitions that have no leader, if one of their replicas can

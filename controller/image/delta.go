@@ -45,6 +45,8 @@ type Delta struct {
 	configs  *ConfigsDelta
 	features *FeaturesDelta
 	other    otherChanges
+
+	transfers []records.LeaderTransfer
 }
 
 type otherChanges struct {
@@ -85,6 +87,9 @@ func (d *Delta) Base() *Image { return d.base }
 
 // IsSnapshot reports whether the delta replaces its base by a snapshot.
 func (d *Delta) IsSnapshot() bool { return d.snapshot }
+
+// Transfers returns the leadership transfers that the records have announced. No image contains them.
+func (d *Delta) Transfers() []records.LeaderTransfer { return d.transfers }
 
 // FinishSnapshot is called after the last record of a snapshot. It marks everything as removed that is
 // in the base image but not in the snapshot.
@@ -193,9 +198,8 @@ func (d *Delta) applyConfigs(next *Image) {
 	}
 }
 
-// Replay applies one record. It ignores records that do not change metadata: NoOp, the
-// boundaries of metadata transactions, and ZooKeeper migration. The caller must delay the
-// records of a transaction until its end.
+// Replay applies one record. It ignores the boundaries of metadata transactions, and ZooKeeper migration.
+// The caller must delay the records of a transaction until its end.
 func (d *Delta) Replay(rec records.Record) error {
 	switch r := rec.(type) {
 	case *records.TopicRecord:
@@ -214,7 +218,10 @@ func (d *Delta) Replay(rec records.Record) error {
 		return d.replayFeature(r)
 	case *records.ProducerIDsRecord:
 		return d.replayProducerIDs(r)
-	case *records.NoOpRecord, *records.BeginTransactionRecord, *records.EndTransactionRecord,
+	case *records.NoOpRecord:
+		d.transfers = append(d.transfers, r.Transfers...)
+		return nil
+	case *records.BeginTransactionRecord, *records.EndTransactionRecord,
 		*records.AbortTransactionRecord, *records.ZKMigrationStateRecord:
 		return nil
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/gregorbroker/gregor/controller/records"
 	"github.com/gregorbroker/gregor/internal/sortedmap"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
@@ -221,4 +222,14 @@ func (t *Topics) dropFolded(name string) {
 	} else {
 		sortedmap.Write(t.folded).Set(k, rest)
 	}
+}
+
+// LeaderBefore returns the leader that a transfer will replace, or NoNode if that leader's epoch has ended.
+func (t *Topics) LeaderBefore(transfer records.LeaderTransfer) ids.NodeID {
+	if topic := t.ByID(transfer.TopicID); topic != nil {
+		if p := topic.Partition(transfer.Partition); p != nil && p.LeaderEpoch == transfer.LeaderEpoch {
+			return p.Leader
+		}
+	}
+	return ids.NoNode
 }

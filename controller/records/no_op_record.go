@@ -5,22 +5,76 @@ package records
 import (
 	"fmt"
 
+	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/protocol/msgspec/wire"
 )
 
-// NoOpRecord changes nothing (KIP-835). The leader writes it regularly, so that followers can
-// tell an idle log from a lost connection.
-type NoOpRecord struct {
+// LeaderTransfer is an element of NoOpRecord.Transfers.
+type LeaderTransfer struct {
+	TopicID   ids.TopicID
+	Partition int32
+	// The epoch that the election will end.
+	LeaderEpoch ids.LeaderEpoch
+	Successor   ids.NodeID
 }
 
-func (_ *NoOpRecord) appendTo(dst []byte, _ int16) []byte {
+func (v *LeaderTransfer) appendTo(dst []byte, _ int16) []byte {
+	dst = append(dst, v.TopicID[:]...)
+	dst = wire.AppendInt32(dst, v.Partition)
+	dst = wire.AppendInt32(dst, int32(v.LeaderEpoch))
+	dst = wire.AppendInt32(dst, int32(v.Successor))
 	dst = append(dst, 0) // no tagged fields
 	return dst
 }
 
-func (v *NoOpRecord) read(r *wire.Reader, _ int16) {
-	*v = NoOpRecord{}
+func (v *LeaderTransfer) read(r *wire.Reader, _ int16) {
+	*v = LeaderTransfer{}
+	v.TopicID = ids.TopicID(r.UUID())
+	v.Partition = r.Int32()
+	v.LeaderEpoch = ids.LeaderEpoch(r.Int32())
+	v.Successor = ids.NodeID(r.Int32())
 	r.Tags(nil)
+}
+
+// NoOpRecord changes nothing (KIP-835). The leader writes it regularly, so that followers can
+// tell an idle log from a lost connection.
+type NoOpRecord struct {
+	// The planned elections for which the leaders must prepare. Only gregor has this field.
+	Transfers []LeaderTransfer // tag 10000
+}
+
+func (v *NoOpRecord) appendTo(dst []byte, version int16) []byte {
+	dst = v.appendTags(dst, version)
+	return dst
+}
+
+func (v *NoOpRecord) appendTags(dst []byte, version int16) []byte {
+	count := len(dst) // position of the tag count, which is one byte because there are fewer than 128 tags
+	dst = append(dst, 0)
+	if len(v.Transfers) > 0 {
+		dst[count]++
+		dst = wire.AppendTag(dst, 10000, func(dst []byte) []byte {
+			dst = wire.AppendCount(dst, len(v.Transfers), true)
+			for i := range v.Transfers {
+				dst = v.Transfers[i].appendTo(dst, version)
+			}
+			return dst
+		})
+	}
+	return dst
+}
+
+func (v *NoOpRecord) read(r *wire.Reader, version int16) {
+	*v = NoOpRecord{}
+	r.Tags(func(tag uint32, r *wire.Reader) bool {
+		switch {
+		case tag == 10000:
+			v.Transfers = wire.ReadArray(r, true, false, 28, func(e *LeaderTransfer) { e.read(r, version) })
+		default:
+			return false
+		}
+		return true
+	})
 }
 
 // ApiKey returns the number of the record type, 20.

@@ -16,7 +16,8 @@
 // cannot keep, and destroys nothing. Apache Kafka's leaders do all of that until their metadata arrives, except for
 // acks=all. Ours do it only in these cases:
 //
-//   - The election was planned: a preferred or requested election, a reassignment, or a controlled shutdown.
+//   - The election was planned: a preferred or requested election, a reassignment, or a controlled shutdown. If
+//     the controller has announced it, the leader still acknowledges no such write (replica/leader_transfer.go).
 //   - The broker stalls or lacks links, and learns of that only with the response to the heartbeat that replaced it.
 //   - The leader is Unopposed by mistake. Fetches count for each broker, so a follower may fetch only other partitions,
 //     or may have left less than Times.Silence ago.

@@ -151,7 +151,7 @@ func (s *simulation) append(to *node, id partitionID, data []byte, o replica.App
 			return
 		}
 		arrived := s.now
-		part.Append(slices.Clone(data), o, func(r replica.AppendResult) {
+		to.append(part, slices.Clone(data), o, func(r replica.AppendResult) {
 			if o.Acks == 1 && s.now > arrived && !s.plan.flushed {
 				s.hit(HeldWrite)
 			}
@@ -167,6 +167,16 @@ func (s *simulation) append(to *node, id partitionID, data []byte, o replica.App
 			reply(r)
 		})
 	}, end)
+}
+
+// append calls Partition.Append. Only a task can block.
+func (n *node) append(p *replica.Partition, data []byte, o replica.AppendOptions, done func(replica.AppendResult)) {
+	if !p.PausesAppends() {
+		p.Append(data, o, done)
+		return
+	}
+	n.s.hit(PausedWrite)
+	n.tasks.Go(func() { p.Append(data, o, done) })
 }
 
 // consumer reads one partition, beginning with the first record. It reads from the leader or from

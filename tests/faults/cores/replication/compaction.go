@@ -72,7 +72,12 @@ func (w *keyWriter) write() {
 	content := clienthistory.Content{Key: uint64(1 + n%7), Timestamp: w.s.wall(), Tombstone: n%5 == 0}
 	w.seen.Sends = append(w.seen.Sends, clienthistory.Send{Value: clienthistory.Value{Producer: 1, N: n}, Content: content, Invoked: w.s.now, AcksAll: true})
 	request(w.s, clientID, to, produceTimeout, func(reply func(replica.AppendResult)) {
-		to.replicas.Append(w.tp, keyBatch(n, content), replica.AppendOptions{Acks: -1, Origin: partlog.Client, Epoch: ids.NoEpoch}, reply)
+		part, err := to.replicas.Get(w.tp)
+		if err != nil {
+			reply(replica.AppendResult{Err: err})
+			return
+		}
+		to.append(part, keyBatch(n, content), replica.AppendOptions{Acks: -1, Origin: partlog.Client, Epoch: ids.NoEpoch}, reply)
 	}, func(r replica.AppendResult, err error) {
 		s := &w.seen.Sends[i]
 		if s.Completed = w.s.now; err == nil && r.Err == nil {

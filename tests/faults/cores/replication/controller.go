@@ -36,7 +36,8 @@ type controller struct {
 	node      decide.Node
 	rnd       *rand.Rand
 	steps     []step
-	committed int // number of committed steps
+	committed int  // number of committed steps
+	balances  bool // preferred elections wait for their leaders
 	next      ids.Offset
 	sessions  *decide.Sessions
 	term      int   // counts failovers
@@ -116,7 +117,12 @@ func (c *controller) do(command func(*decide.Env) (decide.Decision, error), repl
 	after.Image = img
 	after.ObservePartitions(delta.Topics())
 	c.sessions.Apply(d.Session, first-1, c.next-1)
-	c.steps = append(c.steps, step{delta, img, c.cause, func() { reply(d.Reply, err) }})
+	c.sessions.NoteTransfers(&d, c.next-1, c.s.monotonic())
+	afterCommit := func() { reply(d.Reply, err) }
+	if d.Postponed {
+		afterCommit = func() { c.s.after(c.s.between(5, 50), func() { c.do(command, reply) }) }
+	}
+	c.steps = append(c.steps, step{delta, img, c.cause, afterCommit})
 	term, end := c.term, len(c.steps)
 	c.s.after(c.s.between(0, 8), func() {
 		if c.term == term {
@@ -204,8 +210,13 @@ func (c *controller) tick() {
 	if c.s.leaderless() {
 		c.decide(func(e *decide.Env) (decide.Decision, error) { d, _ := decide.ElectLeaderless(e); return d, nil })
 	}
-	if c.s.chance(0.1) {
-		c.decide(func(e *decide.Env) (decide.Decision, error) { d, _ := decide.BalanceLeaders(e); return d, nil })
+	c.decide(func(e *decide.Env) (decide.Decision, error) { d, _ := decide.CompleteReassignments(e); return d, nil })
+	if c.s.chance(0.1) || c.balances {
+		c.decide(func(e *decide.Env) (decide.Decision, error) {
+			d, _ := decide.BalanceLeaders(e)
+			c.balances = d.RetryAt > 0
+			return d, nil
+		})
 	}
 }
 
@@ -256,6 +267,7 @@ func (c *controller) heartbeat(e *decide.Env, req *kmsg.BrokerHeartbeatRequest) 
 	id := ids.NodeID(req.BrokerID)
 	report, reports := extensions.HealthTag.Get(&req.UnknownTags)
 	e.Sessions.Renew(id, req.BrokerEpoch, e.Now)
+	e.Sessions.ObserveReadiness(req)
 	for _, line := range decide.ObserveHealth(e, id, req.BrokerEpoch, report).Warnings {
 		c.s.log("controller: %s", line)
 	}

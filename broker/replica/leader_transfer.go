@@ -1,0 +1,140 @@
+package replica
+
+import (
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/gregorbroker/gregor/controller/records"
+	"github.com/gregorbroker/gregor/protocol/extensions"
+	"github.com/gregorbroker/gregor/protocol/ids"
+)
+
+// Before a planned election, the controller announces the successor and waits for this leader
+// (controller/decide/leader_transfers.go). From the announcement until the next leader epoch:
+//
+//   - Appends wait, for at most transferPauseMs. The followers then have the whole log, so no replica truncates after the
+//     election, and no producer repeats a stored batch. A refusal instead would use up the retries of clients.
+//   - Writes with acks=1 are answered only when they are committed, for at most extensions.TransferHoldMs. An election
+//     that comes after the pause therefore loses no acknowledged record either.
+//
+// The partition is ready when all its records are replicated. After transferCatchUpMs it is enough that the successor
+// has the acknowledged ones, because another follower may be slow or dead.
+
+const (
+	transferCatchUpMs = 500
+	// transferPauseMs leaves time for the election after transferCatchUpMs.
+	transferPauseMs = 1000
+)
+
+// transfer is the announced end of one leader epoch. Its methods that report a state accept nil.
+type transfer struct {
+	p         *Partition
+	epoch     ids.LeaderEpoch
+	successor ids.NodeID
+	began     int64         // ms, on the clock Options.Monotonic
+	ended     chan struct{} // closed when the partition no longer has this transfer
+
+	// Only UnreadyTransfers uses these fields.
+	acknowledged ids.Offset // end of the records that were acknowledged before the transfer; NoOffset until it is read
+	isReady      bool
+}
+
+// transfers are those that have begun on this broker, until the next heartbeat finds that they have ended.
+type transfers struct {
+	mu   sync.Mutex // no goroutine waits for another lock while mu is held
+	list []*transfer
+}
+
+// beginTransfers takes the announcements of one change of the metadata. It waits for no partition.
+func (m *Manager) beginTransfers(announced []records.LeaderTransfer) {
+	for _, a := range announced {
+		p, err := m.GetByID(a.TopicID, a.Partition)
+		if err != nil || m.replays() || m.Image().Topics.LeaderBefore(a) != m.opts.Node {
+			continue
+		}
+		t := &transfer{p: p, epoch: a.LeaderEpoch, successor: a.Successor, began: m.opts.Monotonic(),
+			ended: make(chan struct{}), acknowledged: ids.NoOffset}
+		if former := p.transfer.Swap(t); former != nil {
+			close(former.ended)
+		}
+		m.transfers.mu.Lock()
+		m.transfers.list = append(m.transfers.list, t)
+		m.transfers.mu.Unlock()
+	}
+}
+
+// UnreadyTransfers returns the partitions whose announced election must still wait.
+func (m *Manager) UnreadyTransfers() (unready []ids.TopicIDPartition) {
+	m.transfers.mu.Lock()
+	defer m.transfers.mu.Unlock()
+	var running []*transfer
+	for _, t := range m.transfers.list {
+		if !t.holdsAcks() {
+			t.end()
+		}
+		if t.p.transfer.Load() != t {
+			continue
+		}
+		running = append(running, t)
+		if !t.checkReady() {
+			unready = append(unready, replicaKey(t.p.TopicID(), t.p.index))
+		}
+	}
+	m.transfers.list = running
+	return unready
+}
+
+// checkReady reports whether the election would lose no acknowledged record. That remains true until the transfer ends.
+// An append that holds the lock may wait for a slow disk, and a heartbeat must not.
+func (t *transfer) checkReady() bool {
+	p := t.p
+	if t.isReady || !p.mu.TryLock() {
+		return t.isReady
+	}
+	defer p.mu.Unlock()
+	if t.acknowledged == ids.NoOffset { // each append that gets the lock from now on finds the transfer
+		t.acknowledged = p.maybeAcknowledged
+	}
+	t.isReady = p.core.isReplicated(p.topic.settings().MinISR) ||
+		t.ageMs() >= transferCatchUpMs && p.core.followerHas(t.successor, t.acknowledged)
+	return t.isReady
+}
+
+// isReplicated reports whether the ISR has the whole log, and the records are committed unless the ISR is too small.
+func (c *core) isReplicated(minISR int) bool {
+	if len(c.isr) >= min(minISR, len(c.replicas)) {
+		return c.highWatermark >= c.logEnd
+	}
+	return !slices.ContainsFunc(c.followers, func(f follower) bool { return f.inSync && !c.followerHas(f.id, c.logEnd) })
+}
+
+// followerHas reports whether a follower in the ISR has all records before an offset.
+func (c *core) followerHas(id ids.NodeID, end ids.Offset) bool {
+	return c.highWatermark >= end || slices.ContainsFunc(c.followers, func(f follower) bool { return f.id == id && f.end >= end })
+}
+
+func (t *transfer) ageMs() int64 { return t.p.m.opts.Monotonic() - t.began }
+
+func (t *transfer) pauses() bool { return t != nil && t.ageMs() < transferPauseMs }
+
+func (t *transfer) holdsAcks() bool { return t != nil && t.ageMs() < extensions.TransferHoldMs }
+
+// PausesAppends reports whether an append would block, because the leader is about to change.
+func (p *Partition) PausesAppends() bool { return p.transfer.Load().pauses() }
+
+// awaitEndOfPause first wakes the fetches for the request's earlier partitions, whose transfers may wait for them.
+// `earlier` may be nil.
+func (t *transfer) awaitEndOfPause(earlier *Wakes) {
+	if earlier != nil {
+		earlier.Run()
+	}
+	m := t.p.m
+	m.workers.PauseUntil(t.ended, time.Duration(transferPauseMs-t.ageMs())*time.Millisecond)
+}
+
+func (t *transfer) end() {
+	if t.p.transfer.CompareAndSwap(t, nil) {
+		close(t.ended)
+	}
+}
