@@ -2,13 +2,13 @@ package partlog
 
 import (
 	"github.com/gregorbroker/gregor/storage/deletion"
-	"github.com/gregorbroker/gregor/storage/segment"
+	"github.com/gregorbroker/gregor/storage/privatefile"
 )
 
 // truncationMark is an empty file that exists while a truncation is not durable. If the process is killed meanwhile, the
 // next one does the sync. The file itself needs none, because a power cut decides the truncation either way. Apache Kafka
-// and earlier versions remove it because of its suffix.
-const truncationMark = "unsynced-truncation" + segment.DeletedSuffix
+// removes it because of its suffix.
+const truncationMark = privatefile.TruncationMark
 
 // deferTruncationSync prepares a truncation without a sync. It returns false if the truncation must be synced at once,
 // as on a full disk. Callers hold wmu and mu.

@@ -19,6 +19,8 @@ const (
 const (
 	SegmentList   = ".gregor-segments.deleted" // the sealed segments; Apache Kafka removes it for its suffix
 	RecentBatches = "recent-batches"           // completes the newest producer snapshot
+
+	TruncationMark = "unsynced-truncation.deleted" // a truncation is not durable yet; Apache Kafka removes it too
 )
 
 // Files of the metadata log's folder.
@@ -49,7 +51,7 @@ const (
 // Names has all private files.
 var Names = [...][]string{
 	LogDirectory: {DeletedReplicas, LostRecords, RemoteSegments, RemoteStore, RemoteCompared},
-	Partition:    {SegmentList, RecentBatches},
+	Partition:    {SegmentList, RecentBatches, TruncationMark},
 	MetadataLog:  {HighWatermark, LastCommitted, RestrictionsEnforced},
 	Transient:    {Probe, MetadataProbe},
 }

@@ -6,7 +6,7 @@ import (
 )
 
 func kill(r *run, s step) error {
-	return inOrder(on(r.cluster.Kill, s.node), r.getsPast(s), on(r.cluster.Restart, s.node))
+	return inOrder(on(r.checked(r.cluster.Kill), s.node), r.getsPast(s), on(r.cluster.Restart, s.node))
 }
 
 func stop(r *run, s step) error {
@@ -15,13 +15,13 @@ func stop(r *run, s step) error {
 
 // killTwo may leave no quorum and too few replicas, so nothing has to go on.
 func killTwo(r *run, s step) error {
-	return inOrder(on(r.cluster.Kill, s.node, s.other), r.linger, on(r.cluster.Restart, s.node, s.other))
+	return inOrder(on(r.checked(r.cluster.Kill), s.node, s.other), r.linger, on(r.cluster.Restart, s.node, s.other))
 }
 
 // killInTurn kills the next node as soon as the previous one serves again, and does not wait until that one is in sync.
 func killInTurn(r *run, _ step) error {
 	for _, id := range r.cluster.IDs() {
-		if err := inOrder(on(r.cluster.Kill, id), on(r.cluster.Restart, id)); err != nil {
+		if err := inOrder(on(r.checked(r.cluster.Kill), id), on(r.cluster.Restart, id)); err != nil {
 			return err
 		}
 	}
@@ -30,7 +30,7 @@ func killInTurn(r *run, _ step) error {
 
 // killAll loses no record, because the operating system keeps what the processes have written.
 func killAll(r *run, _ step) error {
-	return inOrder(on(r.cluster.Kill, r.cluster.IDs()...), on(r.cluster.Restart, r.cluster.IDs()...))
+	return inOrder(on(r.checked(r.cluster.Kill), r.cluster.IDs()...), on(r.cluster.Restart, r.cluster.IDs()...))
 }
 
 func restartEach(r *run, _ step) error {
@@ -45,7 +45,7 @@ func restartEach(r *run, _ step) error {
 // stopControllers keeps all controllers away for longer than a broker's session. The leaders must go on.
 func stopControllers(r *run, _ step) error {
 	controllers := r.controllers()
-	return inOrder(on(r.cluster.Kill, controllers...), r.outlastSession, r.goesOn(withoutController), on(r.cluster.Restart, controllers...))
+	return inOrder(on(r.checked(r.cluster.Kill), controllers...), r.outlastSession, r.goesOn(withoutController), on(r.cluster.Restart, controllers...))
 }
 
 // end kills those of the nodes that still run.

@@ -10,21 +10,21 @@ import (
 // node returns at once in half of the cases, so that it may still count as in sync.
 func powerOne(r *run, s step) error {
 	if s.other%2 == 0 {
-		return inOrder(on(r.cluster.PowerOff, s.node), on(r.cluster.Restart, s.node))
+		return inOrder(on(r.checked(r.cluster.PowerOff), s.node), on(r.cluster.Restart, s.node))
 	}
-	return inOrder(on(r.cluster.PowerOff, s.node), r.goesOn(everything), on(r.cluster.Restart, s.node))
+	return inOrder(on(r.checked(r.cluster.PowerOff), s.node), r.goesOn(everything), on(r.cluster.Restart, s.node))
 }
 
 // powerAll needs flush.messages=1, with which nothing that was acknowledged may be lost.
 func powerAll(r *run, _ step) error {
-	return inOrder(on(r.cluster.PowerOff, r.cluster.IDs()...), on(r.cluster.Restart, r.cluster.IDs()...))
+	return inOrder(on(r.checked(r.cluster.PowerOff), r.cluster.IDs()...), on(r.cluster.Restart, r.cluster.IDs()...))
 }
 
 // powerAllAndWipe is like powerAll, but one broker returns last, and with empty log directories. At least two replicas
 // have synced each acknowledged record, so one of them still has it.
 func powerAllAndWipe(r *run, s step) error {
 	others := slices.DeleteFunc(r.cluster.IDs(), func(id int) bool { return id == s.broker })
-	return inOrder(on(r.cluster.PowerOff, r.cluster.IDs()...), r.onLogDirs(r.cluster.WipeDisk, cluster.Disk{Node: s.broker}),
+	return inOrder(on(r.checked(r.cluster.PowerOff), r.cluster.IDs()...), r.onLogDirs(r.cluster.WipeDisk, cluster.Disk{Node: s.broker}),
 		on(r.cluster.Restart, others...), on(r.cluster.Restart, s.broker))
 }
 
@@ -33,7 +33,7 @@ func powerAllAndWipe(r *run, s step) error {
 // transactions may be torn. So the clients end with the nodes, and only these promises are checked: the metadata is
 // complete, each log is a prefix of what the clients saw, the replicas become equal, and all partitions accept records.
 func powerAllUnflushed(r *run, _ step) error {
-	if err := r.cluster.PowerOff(r.cluster.IDs()); err != nil {
+	if err := r.checked(r.cluster.PowerOff)(r.cluster.IDs()); err != nil {
 		return err
 	}
 	r.tailsLost = true

@@ -15,6 +15,7 @@ import (
 	"github.com/gregorbroker/gregor/storage/logdir"
 	"github.com/gregorbroker/gregor/storage/partlog"
 	"github.com/gregorbroker/gregor/storage/vfs"
+	"github.com/gregorbroker/gregor/tests/faults/crashed"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 )
@@ -295,7 +296,13 @@ func (n *node) kill(disk *vfs.Mem) {
 	n.tasks.kill()
 	n.logs.CloseUnclean()
 	n.hostIsDown = epoch < 0 || !n.s.chance(n.s.plan.noticed)
+	isIntact := !n.damaged && !n.failing
 	n.gone(disk)
+	if isIntact {
+		if err := crashed.Check(n.disk, "/data"); err != nil {
+			fail("broker %d: %v", n.id, err)
+		}
+	}
 	if !n.hostIsDown { // in the other cases the broker is fenced when its session expires
 		n.s.after(n.s.between(5, 50), func() { n.s.controller.processEnded(n.id, epoch) })
 	}
