@@ -117,6 +117,7 @@ type Broker struct {
 	claims        *coord.Claims
 	readers       *sharegroup.Service // share groups that read from this broker
 	sessions      *fetchsession.Cache
+	tableLimits   atomic.Pointer[fair.Limits]
 	quotas        *quota.Service
 	telemetry     *telemetry.Service
 	clientMetrics *telemetry.Forwarder // nil unless gregor.client.metrics.otlp.url is set
@@ -155,6 +156,7 @@ func New(o Options) (*Broker, error) {
 	// The replicas get every key, because most keys are defaults of topics.
 	b.config.Subscribe(b.replicas.SetBroker)
 	b.config.Subscribe(b.cordon, prop.CordonedLogDirs)
+	b.tableLimits.Store(&b.o.TableLimits)
 	b.config.Subscribe(b.limitClientState, prop.GregorClientStateMaxBytes)
 	b.limitClientState(v)
 	var err error

@@ -9,7 +9,7 @@ import (
 
 // limitClientState applies gregor.client.state.max.bytes. The limits also depend on the registered brokers.
 func (b *Broker) limitClientState(v *configs.Values) {
-	limits := b.o.TableLimits
+	limits := *b.tableLimits.Load()
 	limits.Takeover = takeover(b.Image().Cluster)
 	if each := v.Long(prop.GregorClientStateMaxBytes); each != 0 {
 		limits = fair.Limits{Each: each}
@@ -17,6 +17,13 @@ func (b *Broker) limitClientState(v *configs.Values) {
 	for _, t := range b.o.Tables.All() {
 		t.SetLimits(limits)
 	}
+}
+
+// ResizeBudgets replaces Options.SessionBytes and Options.TableLimits.
+func (b *Broker) ResizeBudgets(sessionBytes int64, tables fair.Limits) {
+	b.sessions.FitInto(sessionBytes)
+	b.tableLimits.Store(&tables)
+	b.limitClientState(b.config.Now())
 }
 
 // takeover returns fair.Limits.Takeover. While a broker is down, its share is in the tables already, and a rolling restart

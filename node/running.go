@@ -23,6 +23,7 @@ type Running interface {
 	Err() error
 
 	Reload()
+	FitInto(memory int64)
 	Stop() error
 	StopWithCluster() error
 	Kill()

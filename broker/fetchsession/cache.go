@@ -83,6 +83,8 @@ const partitionBytes = 320
 // FitInto lowers the number of partitions in all sessions, so that they need at most the given number of bytes. It must be
 // called before the cache is used.
 func (c *Cache) FitInto(bytes int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	c.partitionLimit = int(min(bytes/partitionBytes, maxPartitions))
 }
 

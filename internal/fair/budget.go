@@ -12,7 +12,7 @@ import (
 // Budget limits the sum of what its callers hold. It takes no lock while the common part is enough.
 type Budget struct {
 	common     *semaphore.Weighted
-	commonSize int64
+	commonSize atomic.Int64
 
 	mu      sync.Mutex
 	reserve Reserve
@@ -38,14 +38,24 @@ type waiter struct {
 
 // NewBudget returns a budget of the given size, of which a quarter is the reserve.
 func NewBudget(size int64) *Budget {
-	common := size - size/4
-	return &Budget{common: semaphore.New(common), commonSize: common, reserve: Reserve{Size: size / 4}}
+	b := &Budget{common: semaphore.New(0)}
+	b.Resize(size)
+	return b
+}
+
+// Resize changes the size. Holdings keep what they have.
+func (b *Budget) Resize(size int64) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.reserve.Size = size / 4
+	b.common.Resize(size - b.reserve.Size)
+	b.commonSize.Store(size - b.reserve.Size)
 }
 
 // TryTake adds n to the holding, if that needs no wait. A larger n than the common part takes that whole part.
 // All calls for a holding must have the same owner.
 func (b *Budget) TryTake(h *Holding, o *Owner, n int64) bool {
-	n = min(n, b.commonSize)
+	n = min(n, b.commonSize.Load())
 	if b.common.TryAcquire(n) {
 		h.common.Add(n)
 		return true
@@ -71,7 +81,7 @@ func (b *Budget) Take(ctx context.Context, h *Holding, o *Owner, n int64) error 
 	}
 	either, cancel := context.WithCancel(ctx)
 	defer cancel()
-	w := &waiter{h, o, min(n, b.commonSize), cancel}
+	w := &waiter{h, o, min(n, b.commonSize.Load()), cancel}
 	if !b.enqueue(w) {
 		return nil
 	}

@@ -1,6 +1,8 @@
 package machine
 
 import (
+	"errors"
+	"fmt"
 	"io/fs"
 	"math"
 	"path"
@@ -9,39 +11,55 @@ import (
 	"strings"
 )
 
-// cgroup is the control group that limits the CPU time of a process (cgroups(7)). Its zero value has no limit. That is
-// also the result of a file that cannot be read, as in Go's runtime.
+// cgroup is the control group in which one controller limits a process (cgroups(7)). Its zero value has no limit.
 type cgroup struct {
-	root    fs.FS
-	folders []string // of the group and of its visible ancestors, whose limits apply too
-	isV1    bool
+	root        fs.FS
+	directories []string // of the group and of its visible ancestors, whose limits apply too
+	isV1        bool
 }
 
-// findCgroup returns the group of this process in a file system that begins at "/".
-func findCgroup(root fs.FS) cgroup {
-	name, isV1 := cpuGroupName(readText(root, "proc/self/cgroup"))
+// errUnmounted means that the process is in a cgroup whose files it cannot see, as is usual in a chroot.
+var errUnmounted = errors.New("the cgroup of the process is not mounted")
+
+// findCgroup returns this process's group for a controller, in a file system that begins at "/". A machine can mount
+// some controllers with version 1 and others with version 2.
+func findCgroup(root fs.FS, controller string) (cgroup, error) {
+	groups, err := readText(root, "proc/self/cgroup")
+	name, isV1 := groupName(groups, controller)
+	if err != nil || name == "" {
+		return cgroup{}, err
+	}
+	mounts, err := readText(root, "proc/self/mountinfo")
+	if err != nil {
+		return cgroup{}, err
+	}
 	c := cgroup{root: root, isV1: isV1}
-	for line := range strings.Lines(readText(root, "proc/self/mountinfo")) {
-		top, mountPoint, ok := parseMount(line, isV1)
+	for line := range strings.Lines(mounts) {
+		top, mountPoint, ok := parseMount(line, controller, isV1)
 		below, isVisible := strings.CutPrefix(name+"/", strings.TrimSuffix(top, "/")+"/")
 		if !ok || !isVisible || strings.HasPrefix(below, "../") {
 			continue
 		}
+		var directories []string
 		for below = path.Clean(below); below != "." && below != "/"; below = path.Dir(below) {
-			c.folders = append(c.folders, path.Join(".", mountPoint, below))
+			directories = append(directories, path.Join(".", mountPoint, below))
 		}
-		c.folders = append(c.folders, path.Join(".", mountPoint))
-		break
+		if directories = append(directories, path.Join(".", mountPoint)); len(directories) > len(c.directories) {
+			c.directories = directories // this mount shows more ancestors
+		}
 	}
-	return c
+	if c.directories == nil {
+		return cgroup{}, errUnmounted
+	}
+	return c, nil
 }
 
-// cpuGroupName parses /proc/self/cgroup. If a machine has both versions, the CPU controller of version 1 is in use.
-func cpuGroupName(text string) (name string, isV1 bool) {
+// groupName parses /proc/self/cgroup. A controller that version 1 lists is not available in version 2.
+func groupName(text, controller string) (name string, isV1 bool) {
 	for line := range strings.Lines(text) {
 		switch f := strings.SplitN(strings.TrimSpace(line), ":", 3); {
 		case len(f) < 3:
-		case listsCPU(f[1]):
+		case lists(f[1], controller):
 			return f[2], true
 		case f[0] == "0":
 			name = f[2]
@@ -50,34 +68,40 @@ func cpuGroupName(text string) (name string, isV1 bool) {
 	return name, false
 }
 
-// parseMount parses a line of /proc/self/mountinfo, and reports whether that mount has the CPU controller. `top` is the
+// mountEscapes undoes the only escapes that the kernel writes in the paths of mounts.
+var mountEscapes = strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
+
+// parseMount parses a line of /proc/self/mountinfo, and reports whether that mount has the controller. `top` is the
 // group that appears at the mount point.
-func parseMount(line string, isV1 bool) (top, mountPoint string, ok bool) {
-	before, after, _ := strings.Cut(line, " - ")
-	mount, system := strings.Fields(before), strings.Fields(after)
+func parseMount(line, controller string, isV1 bool) (top, mountPoint string, ok bool) {
+	before, after, _ := strings.Cut(strings.TrimSuffix(line, "\n"), " - ")
+	mount, system := strings.Split(before, " "), strings.Split(after, " ") // the source may be empty
 	if len(mount) < 5 || len(system) < 3 {
 		return "", "", false
 	}
+	ok = system[0] == "cgroup2"
 	if isV1 {
-		return mount[3], mount[4], system[0] == "cgroup" && listsCPU(system[2])
+		ok = system[0] == "cgroup" && lists(system[2], controller)
 	}
-	return mount[3], mount[4], system[0] == "cgroup2"
+	return mountEscapes.Replace(mount[3]), mountEscapes.Replace(mount[4]), ok
 }
 
-func listsCPU(controllers string) bool {
-	return slices.Contains(strings.Split(controllers, ","), "cpu")
+func lists(controllers, controller string) bool {
+	return slices.Contains(strings.Split(controllers, ","), controller)
 }
 
-// cpuLimit returns the lowest limit of the folders in cores, or +Inf.
+// cpuLimit returns the lowest limit of the directories in cores, or +Inf. As in Go's runtime, a file that cannot be read
+// has no limit.
 func (c cgroup) cpuLimit() float64 {
 	limit := math.Inf(1)
-	for _, folder := range c.folders {
+	for _, dir := range c.directories {
 		var quota, period string
 		if c.isV1 {
-			quota = readText(c.root, folder+"/cpu.cfs_quota_us")
-			period = readText(c.root, folder+"/cpu.cfs_period_us")
+			quota, _ = readText(c.root, dir+"/cpu.cfs_quota_us")
+			period, _ = readText(c.root, dir+"/cpu.cfs_period_us")
 		} else {
-			quota, period, _ = strings.Cut(readText(c.root, folder+"/cpu.max"), " ")
+			both, _ := readText(c.root, dir+"/cpu.max")
+			quota, period, _ = strings.Cut(both, " ")
 		}
 		q, _ := strconv.ParseFloat(quota, 64) // "max" or -1 without a limit
 		p, _ := strconv.ParseFloat(period, 64)
@@ -88,7 +112,40 @@ func (c cgroup) cpuLimit() float64 {
 	return limit
 }
 
-func readText(root fs.FS, name string) string {
-	text, _ := fs.ReadFile(root, name)
-	return strings.TrimSpace(string(text))
+// memoryLimit returns the lowest limit of the group and its ancestors in bytes, or math.MaxInt64. Above memory.high the kernel kills
+// nothing, but throttles the process until it hardly runs.
+func (c cgroup) memoryLimit() (int64, error) {
+	directories, files := c.directories, []string{"memory.max", "memory.high"}
+	if c.isV1 { // memory.stat has the lowest limit of all ancestors, also of those that a container cannot see
+		directories, files = directories[:1], []string{"memory.limit_in_bytes", "memory.stat"}
+	}
+	limit := uint64(math.MaxInt64)
+	var errs []error
+	for _, dir := range directories {
+		for _, file := range files {
+			text, err := readText(c.root, dir+"/"+file)
+			if errors.Is(err, fs.ErrNotExist) { // the root group has no such file, nor has a group without the controller
+				continue
+			}
+			if file == "memory.stat" {
+				_, text, _ = strings.Cut(text, "hierarchical_memory_limit ")
+				text, _, _ = strings.Cut(text, "\n")
+			}
+			bytes, invalid := strconv.ParseUint(text, 10, 64)
+			switch {
+			case err != nil:
+				errs = append(errs, err)
+			case invalid == nil:
+				limit = min(limit, bytes)
+			case text != "max" && text != "":
+				errs = append(errs, fmt.Errorf("/%s/%s: %w", dir, file, invalid))
+			}
+		}
+	}
+	return int64(limit), errors.Join(errs...)
+}
+
+func readText(root fs.FS, name string) (string, error) {
+	text, err := fs.ReadFile(root, name)
+	return strings.TrimSpace(string(text)), err
 }

@@ -2,37 +2,37 @@ package machine
 
 import (
 	"errors"
+	"io/fs"
 	"math"
-	"os"
+	"runtime"
 	"runtime/metrics"
-	"strings"
 
-	"github.com/KimMachineGun/automemlimit/memlimit"
+	"github.com/pbnjay/memory"
 
 	"github.com/gregorbroker/gregor/internal/fallback"
 )
 
-// Memory returns the memory of the machine or the limit of the process's cgroup, whichever is less, in bytes. It
-// returns math.MaxInt64 if neither is known. The result `unmounted` says that the files of the cgroup do not exist, as
-// is usual in a chroot. Other errors are recorded as fallbacks, unless GOMEMLIMIT gives the size.
-func Memory() (bytes int64, unmounted error) {
-	memory := uint64(math.MaxInt64)
-	if n, err := memlimit.FromSystem(); err == nil {
-		memory = min(memory, n)
+// Memory returns the memory of the machine or the limit of the process's cgroup, whichever is less, in bytes. It reads
+// files, because the limit of a running container can change. It returns math.MaxInt64 if neither is known.
+//
+// After an error, the cgroup may have a lower limit. Its files may not exist, as is usual in a chroot. Other errors are
+// also recorded as fallbacks, unless GOMEMLIMIT gives the size.
+func Memory() (bytes int64, err error) {
+	group, err := memoryGroup.get()
+	bytes, unreadable := group.memoryLimit()
+	if total := memory.TotalMemory(); total > 0 {
+		bytes = min(bytes, int64(total))
 	} else {
 		recordUnknownMemory(errors.New("the system does not report its memory"))
 	}
-	switch n, err := memlimit.FromCgroup(); {
-	case err == nil:
-		memory = min(memory, n)
-	case errors.Is(err, memlimit.ErrNoLimit):
-	case errors.Is(err, memlimit.ErrNoCgroup), errors.Is(err, memlimit.ErrCgroupsNotSupported):
-	case errors.Is(err, os.ErrNotExist), strings.HasSuffix(err.Error(), "mount found"): // the library has no sentinel
-		unmounted = err
-	default:
+	if runtime.GOOS != "linux" {
+		return bytes, nil
+	}
+	err = errors.Join(err, unreadable)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, errUnmounted) {
 		recordUnknownMemory(err)
 	}
-	return int64(memory), unmounted
+	return bytes, err
 }
 
 func recordUnknownMemory(err error) {

@@ -77,3 +77,26 @@ func TestNoReleaseIsMissed(t *testing.T) {
 		t.Fatal("not everything is free")
 	}
 }
+
+func TestResize(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := New(10)
+		s.TryAcquire(6)
+		served := make(chan error, 1)
+		go func() { served <- s.Acquire(t.Context(), 8) }()
+		synctest.Wait()
+		s.Resize(4)
+		s.Release(1)
+		if synctest.Wait(); len(served) > 0 {
+			t.Fatal("a caller was served while more than the new size was held")
+		}
+		s.Release(5)
+		if err := <-served; err != nil || s.TryAcquire(1) {
+			t.Fatalf("the caller that exceeds the new size must hold everything: %v", err)
+		}
+		s.Resize(20)
+		if !s.TryAcquire(12) || s.TryAcquire(1) {
+			t.Error("exactly 12 must be free in the larger size")
+		}
+	})
+}

@@ -23,14 +23,7 @@ var memoryShares = []struct {
 // FitInto sizes the node's buffers for the given amount of memory, in bytes. It changes no property that is set.
 // It returns the properties that it has lowered, as key=value.
 func (n *Node) FitInto(memory int64) (lowered []string, err error) {
-	n.OldPageBytes = memory / 8
-	if !n.Values.IsSet(prop.QueuedMaxRequestBytes) {
-		n.RequestBytes = memory / 8
-	}
-	n.SessionBytes = memory / 16
-	n.LargeBatchBytes = memory / 4 // as the largest request, so that no record is refused only for its compression
-	// Tables stay full for days, so they must leave about half of Go's memory limit to requests and to the collector.
-	n.TableLimits = fair.Limits{Together: memory / 3, Each: memory / 10}
+	n.SizeBudgets(memory)
 	props := n.Values.Props()
 	for _, s := range memoryShares {
 		if s.key == prop.GregorRemoteStorageCacheBytes && !n.Values.HasRemoteStore() {
@@ -52,6 +45,19 @@ func (n *Node) FitInto(memory int64) (lowered []string, err error) {
 		n.Values = v.In(n.Values.Environment())
 	}
 	return lowered, err
+}
+
+// SizeBudgets is the part of FitInto that changes no property.
+func (n *Node) SizeBudgets(memory int64) {
+	n.Memory = memory
+	n.OldPageBytes = memory / 8
+	if !n.Values.IsSet(prop.QueuedMaxRequestBytes) {
+		n.RequestBytes = memory / 8
+	}
+	n.SessionBytes = memory / 16
+	n.LargeBatchBytes = memory / 4 // as the largest request, so that no record is refused only for its compression
+	// Tables stay full for days, so they must leave about half of Go's memory limit to requests and to the collector.
+	n.TableLimits = fair.Limits{Together: memory / 3, Each: memory / 10}
 }
 
 // ReplyBytes returns the memory for the replies that clients have not read yet; 0 = no limit.

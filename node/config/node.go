@@ -48,6 +48,8 @@ type Node struct {
 
 	// Fetchers is broker.Options.Fetchers; 0 unless FitCores has chosen it.
 	Fetchers int
+	// Memory is the argument of FitInto, or 0.
+	Memory int64
 	// OldPageBytes limits the page cache for old records; 0 unless FitInto has chosen it.
 	OldPageBytes int64
 	// RequestBytes limits the memory for the requests that are being read or handled; -1 = no limit. It is

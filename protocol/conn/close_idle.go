@@ -169,7 +169,7 @@ func (s *Server) checkConns() (period time.Duration, stop bool) {
 		ended[c] = fmt.Errorf("%w: at most %d may be, with %d bytes of requests", ErrSlow, s.maxSlow, s.maxSlowBytes)
 	}
 	for _, c := range s.replies.toClose(stalled) {
-		ended[c] = fmt.Errorf("%w, and unread replies may have at most %d bytes", ErrStalled, s.replies.limit)
+		ended[c] = fmt.Errorf("%w, and unread replies may have at most %d bytes", ErrStalled, s.replies.limit.Load())
 	}
 	for c, err := range ended {
 		c.end(err)

@@ -13,7 +13,7 @@ import (
 // do not delay a large one indefinitely.
 type budget struct {
 	*fair.Budget
-	limit int64
+	limit atomic.Int64
 	// overdraft has an element while one request exceeds the budget. Requests whose buffers grow could otherwise
 	// hold the whole budget and wait for each other.
 	overdraft chan struct{}
@@ -26,7 +26,18 @@ func newBudget(limit int64) *budget {
 	if limit <= 0 {
 		return nil
 	}
-	return &budget{Budget: fair.NewBudget(limit), limit: limit, overdraft: make(chan struct{}, 1)}
+	b := &budget{Budget: fair.NewBudget(limit), overdraft: make(chan struct{}, 1)}
+	b.limit.Store(limit)
+	return b
+}
+
+// ResizeBudgets replaces Options.RequestBytes and Options.ReplyBytes. A server without a limit for requests gets none.
+func (s *Server) ResizeBudgets(requestBytes, replyBytes int64) {
+	if s.budget != nil {
+		s.budget.Resize(requestBytes)
+		s.budget.limit.Store(requestBytes)
+	}
+	s.replies.setLimit(replyBytes)
 }
 
 // acquire takes n bytes for a call. If acquire must wait, it first calls the callback `waits`. It returns an error if

@@ -115,7 +115,8 @@ func TestStalledReaderIsNamedBelowTheLimit(t *testing.T) {
 		bytes       int64
 		want        string
 	}{{1, 1 << 20, ""}, {1, 15 << 20, "asleep"}, {40, 8 << 10, "asleep"}, {1000, 0, ""}} {
-		u, c := &unreadReplies{limit: 16 << 20}, &Conn{}
+		u, c := &unreadReplies{}, &Conn{}
+		u.setLimit(16 << 20)
 		u.bytes.Store(int64(x.connections) * x.bytes)
 		c.unreadOwner.Store(&fair.Owner{Client: "asleep"})
 		closed := u.toClose(slices.Repeat([]stalledConn{{c, x.bytes}}, x.connections))

@@ -220,7 +220,7 @@ func (s *Server) maxEarlyFrame() int {
 	if s.budget == nil {
 		return maxEarly
 	}
-	return int(min(max(s.budget.limit/4, 1<<maxClass), maxEarly))
+	return int(min(max(s.budget.limit.Load()/4, 1<<maxClass), maxEarly))
 }
 
 // record is called after a frame of the given size, in bytes, was received. It updates in.largest.

@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"unsafe"
 
+	"github.com/gregorbroker/gregor/internal/fallback"
 	"github.com/gregorbroker/gregor/internal/netpoll"
 	"golang.org/x/sys/unix"
 )
@@ -230,15 +231,27 @@ func (r *rawReader) once(fd uintptr) bool {
 	}
 }
 
-// sendFile sends a region with sendfile, so that its bytes are not copied into this process.
-func (w *rawWriter) sendFile(c *Conn, r Region) error {
+// sendFile sends a region with sendfile, so that its bytes are not copied into this process. If sendfile is not
+// available for this file, it returns the bytes that the caller must copy, and no error. The next region tries again,
+// because it may be on another file system.
+func (w *rawWriter) sendFile(c *Conn, r Region) (unsent int, err error) {
 	w.file, w.off, w.left = int(r.File.Fd()), r.Off, r.Len
-	err := w.run(c, true)
-	w.left = 0
-	if w.err != nil { // any other error is that of the wait for the socket
-		return r.attribute(w.err, w.off, c.tls != nil)
+	err = w.run(c, true)
+	unsent, w.left = w.left, 0
+	switch {
+	case w.err == nil: // any error is that of the wait for the socket
+		return unsent, err
+	case isUnsupported(w.err):
+		fallback.Record("records are copied to clients, which costs CPU time", w.err,
+			"Put log.dirs on ext4 or XFS, and allow sendfile in the unit's SystemCallFilter or the container's seccomp profile")
+		return unsent, nil
 	}
-	return err
+	return unsent, r.attribute(w.err, w.off, c.tls != nil)
+}
+
+// isUnsupported reports whether an error of sendfile comes from a file system that cannot splice, or from a sandbox.
+func isUnsupported(err error) bool {
+	return errors.Is(err, unix.EINVAL) || errors.Is(err, errors.ErrUnsupported) || errors.Is(err, fs.ErrPermission)
 }
 
 // attribute returns a readError if r's file has caused the error of sendfile at a position, and otherwise err.

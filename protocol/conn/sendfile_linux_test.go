@@ -1,16 +1,20 @@
 package conn
 
 import (
+	"bytes"
 	"errors"
+	"io"
 	"net"
 	"os"
 	"runtime/metrics"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/gregorbroker/gregor/internal/fallback"
 	"github.com/gregorbroker/gregor/internal/netpoll"
 )
 
@@ -91,5 +95,37 @@ func TestErrorOfSendfileIsAttributed(t *testing.T) {
 		if errors.As(err, new(*readError)) != c.ofFile || errors.As(err, new(*os.PathError)) != c.ofFile {
 			t.Errorf("%s: %v", name, err)
 		}
+	}
+}
+
+// unspliceableFile has the descriptor of a directory, for which sendfile returns EINVAL.
+type unspliceableFile struct {
+	*os.File
+	dir *os.File
+}
+
+func (f unspliceableFile) Fd() uintptr { return f.dir.Fd() }
+
+func TestRegionIsCopiedIfSendfileIsUnsupported(t *testing.T) {
+	want := make([]byte, 3*copyPiece+1)
+	for i := range want {
+		want[i] = byte(i % 251)
+	}
+	f := fileOfSize(t, 0, os.O_RDWR)
+	dir, err := os.Open(t.TempDir())
+	if _, failed := f.Write(want); failed != nil || err != nil {
+		t.Fatal(failed, err)
+	}
+	defer dir.Close()
+	c, events := requestRegion(t, unspliceableFile{f, dir}, len(want), false)
+	got := make([]byte, 8+len(want))
+	if _, err := io.ReadFull(c, got); err != nil || !bytes.Equal(got[8:], want) {
+		t.Errorf("the reply differs from the file: %v", err)
+	}
+	if err := <-events; err != nil {
+		t.Errorf("the file's owner got %v", err)
+	}
+	if !slices.ContainsFunc(fallback.All(), func(f fallback.Fallback) bool { return f.Error == "sendfile: invalid argument" }) {
+		t.Errorf("doctor gets only %v", fallback.All())
 	}
 }

@@ -65,15 +65,20 @@ func (o *output) region(c *Conn, r Region) error {
 	if err := o.send(c, true); err != nil {
 		return err
 	}
-	c.srv.counters.BytesOut.Add(int64(r.Len))
-	return o.raw.sendFile(c, r)
+	unsent, err := o.raw.sendFile(c, r)
+	c.srv.counters.BytesOut.Add(int64(r.Len - unsent))
+	if err != nil {
+		return err
+	}
+	r.Off, r.Len = r.Off+int64(r.Len-unsent), unsent
+	return o.copyRegion(c, r)
 }
 
 // pieceSize returns the number of bytes that a connection may copy before it writes them. A client that reads slowly
 // keeps its piece in memory, so the pieces become small when there are many. They remain large enough that a small
 // reply, which must not block, is complete before it is written.
 func (s *Server) pieceSize() int {
-	if s.maxCopied > 0 && s.copied.Load() > s.maxCopied {
+	if s.budget != nil && s.copied.Load() > s.budget.limit.Load()/4 {
 		return 2 * copyBelow
 	}
 	return copyPiece

@@ -17,8 +17,8 @@ func limitUnsent(syscall.RawConn, int) {}
 // rawWriter is never used where rawOf returns nil.
 type rawWriter struct{}
 
-func (rawWriter) send(*Conn, [][]byte, bool) error { panic("conn: no raw writes on this system") }
-func (rawWriter) sendFile(*Conn, Region) error     { panic("conn: no raw writes on this system") }
+func (rawWriter) send(*Conn, [][]byte, bool) error    { panic("conn: no raw writes on this system") }
+func (rawWriter) sendFile(*Conn, Region) (int, error) { panic("conn: no raw writes on this system") }
 
 func (rawWriter) try(*Conn, [][]byte) (int, error) {
 	panic("conn: no raw writes on this system")

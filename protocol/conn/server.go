@@ -90,7 +90,6 @@ type Server struct {
 	usage          *usage.Table
 	early          atomic.Int64    // bytes allocated for requests that have not arrived yet, at most maxEarly
 	copied         atomic.Int64    // bytes of regions that were copied and are not written yet
-	maxCopied      int64           // see pieceSize; 0 or less = no limit
 	ctx            context.Context // Close cancels it, which also ends every wait for the memory budget
 	cancel         context.CancelFunc
 	wg             sync.WaitGroup // goroutines of accept, serve and closeIdle
@@ -132,9 +131,9 @@ func NewServer(o Options) *Server {
 	o = o.withDefaults()
 	s := &Server{log: o.Logger, requestLog: o.Logger.Named(RequestLogger), budget: newBudget(o.RequestBytes), countAllocated: o.CountAllocated, requests: newRequestTable(),
 		slowAfter: o.SlowAfter, maxSlow: o.MaxSlow, maxSlowBytes: o.MaxSlowBytes,
-		maxCopied: o.RequestBytes / 4, limits: *o.Limits, conns: map[*Conn]struct{}{}, perAddress: map[netip.Addr]int{},
+		limits: *o.Limits, conns: map[*Conn]struct{}{}, perAddress: map[netip.Addr]int{},
 		broken: o.Broken, usage: usage.NewTable(time.Now()), wake: make(chan struct{}, 1)}
-	s.replies.limit, s.replies.reserve.Size = o.ReplyBytes, o.ReplyBytes/4
+	s.replies.setLimit(o.ReplyBytes)
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s
 }

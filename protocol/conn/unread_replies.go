@@ -27,7 +27,7 @@ const (
 // a reply is known only when it exists, so no reply waits. Above the limit, the requests of owners with a full share wait
 // instead, and connections that do not read are closed.
 type unreadReplies struct {
-	limit int64 // bytes; 0 = none
+	limit atomic.Int64 // bytes; 0 = none
 	bytes atomic.Int64
 
 	mu      sync.Mutex
@@ -48,15 +48,26 @@ func (s *Server) UnreadReplies() (bytes int64, last StalledReader) {
 	return s.replies.bytes.Load(), s.replies.last
 }
 
-func (u *unreadReplies) exceeded() bool { return u.limit > 0 && u.bytes.Load() > u.limit }
+func (u *unreadReplies) setLimit(bytes int64) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.limit.Store(bytes)
+	u.reserve.Size = bytes / 4
+}
+
+func (u *unreadReplies) exceeded() bool {
+	limit := u.limit.Load()
+	return limit > 0 && u.bytes.Load() > limit
+}
 
 // socketBytes returns how many unsent bytes a socket may keep. They count for the memory limit of the node's
 // container, where 40 full send buffers would take 160 MiB. A small value costs more system calls for large replies.
 func (u *unreadReplies) socketBytes() int64 {
-	if u.limit == 0 {
+	limit := u.limit.Load()
+	if limit == 0 {
 		return maxSocketBytes
 	}
-	return min(max(u.limit/128, minSocketBytes), maxSocketBytes)
+	return min(max(limit/128, minSocketBytes), maxSocketBytes)
 }
 
 // isBehindWithReading reports whether the client must take replies before its next request is handled. Replies behind
@@ -116,7 +127,8 @@ func (u *unreadReplies) toClose(stalled []stalledConn) (out []*Conn) {
 			held += c.bytes + u.socketBytes()
 		}
 	}
-	isMuch := u.limit > 0 && held > u.limit/4
+	limit := u.limit.Load()
+	isMuch := limit > 0 && held > limit/4
 	if held == 0 || (!isMuch && !u.exceeded()) {
 		return nil
 	}
@@ -127,7 +139,7 @@ func (u *unreadReplies) toClose(stalled []stalledConn) (out []*Conn) {
 	if !u.exceeded() {
 		return nil
 	}
-	excess := u.bytes.Load() - u.limit/2
+	excess := u.bytes.Load() - limit/2
 	for _, c := range stalled {
 		if excess > 0 && c.bytes > 0 {
 			out, excess = append(out, c.Conn), excess-c.bytes

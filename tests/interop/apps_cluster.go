@@ -171,7 +171,7 @@ func (k *installation) checkRestrictions() {
 	for _, s := range k.nodes {
 		status := k.read(fmt.Sprintf("/proc/%d/status", s.PID()))
 		k.wants(status, `^Name:\s+gregor$`, `^Uid:(\s+`+nodeUser+`){4}$`, `^CapEff:\s+0+$`, `^Seccomp:\s+2$`)
-		k.wants(s.Output(), fmt.Sprintf(`"memoryMiB": %d\b`, nodeMemoryMiB))
+		k.wants(s.Output(), fmt.Sprintf(`"memory_mib": %d\b`, nodeMemoryMiB))
 	}
 }
 

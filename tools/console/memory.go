@@ -3,14 +3,11 @@ package console
 import (
 	"runtime/debug"
 
-	"github.com/KimMachineGun/automemlimit/memlimit"
+	"github.com/gregorbroker/gregor/internal/machine"
 )
 
-// memoryLimit returns the bytes that Go may use. A node has set its limit; other processes get the same part of their cgroup.
+// memoryLimit returns the bytes that Go may use. A node has set its limit; other processes get the same part of their memory.
 func memoryLimit() int64 {
-	limit := debug.SetMemoryLimit(-1)
-	if cgroup, err := memlimit.FromCgroup(); err == nil {
-		return int64(min(uint64(limit), cgroup/100*60))
-	}
-	return limit
+	memory, _ := machine.Memory() // after an error, it is that of the machine
+	return min(debug.SetMemoryLimit(-1), memory/100*60)
 }

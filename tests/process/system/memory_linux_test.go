@@ -33,17 +33,31 @@ func inCgroup(t *testing.T, sw node.Software, limit int) node.Software {
 	return sw
 }
 
-// The producers have more bytes in flight than the node has memory.
 func TestNodeWithLittleMemorySlowsProducersDown(t *testing.T) {
-	const producers, records, size = 20, 48, 250_000
 	t.Parallel()
+	srv, err := node.Run(inCgroup(t, rig.Gregor(t), 128<<20), nil)
+	rig.Must(t, err)
+	t.Cleanup(func() { rig.End(t, srv) })
+	floodWithRecords(t, srv)
+	rig.LoggedOnce(t, srv, fmt.Sprint("socket.request.max.bytes=", 32<<20))
+}
+
+// Kubernetes can resize a running container.
+func TestNodeFollowsALoweredMemoryLimit(t *testing.T) {
+	t.Parallel()
+	srv, err := node.Run(inCgroup(t, rig.Gregor(t), 16<<30), nil)
+	rig.Must(t, err)
+	t.Cleanup(func() { rig.End(t, srv) })
+	rig.Must(t, srv.ChangeLimits(node.Limits{MemoryBytes: 128 << 20}))
+	rig.AwaitLine(t, srv, `The memory limit has changed.*"memory_mib": 128\b`)
+	floodWithRecords(t, srv)
+}
+
+// floodWithRecords runs producers that have more than 128 MiB in flight.
+func floodWithRecords(t *testing.T, srv *node.Server) {
+	const producers, records, size = 20, 48, 250_000
 	ctx, cancel := context.WithCancel(rig.Context(t))
 	defer cancel()
-	srv, err := node.Run(inCgroup(t, rig.Gregor(t), 128<<20), nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { rig.End(t, srv) })
 	adm := kadm.NewClient(rig.Client(t, srv))
 	if err := rig.TopicCreated(adm.CreateTopic(ctx, 12, 1, nil, "t")); err != nil {
 		t.Fatal(err)
@@ -85,7 +99,6 @@ func TestNodeWithLittleMemorySlowsProducersDown(t *testing.T) {
 	if err != nil || stored != producers*records {
 		t.Errorf("%d of %d records are stored: %v", stored, producers*records, err)
 	}
-	rig.LoggedOnce(t, srv, fmt.Sprint("socket.request.max.bytes=", 32<<20))
 }
 
 // Each consumer opens a fetch session for all partitions, and reads only the first byte of its response.

@@ -149,6 +149,7 @@ func serve(ctx context.Context, o node.Options, start startFunc, web *nodeConsol
 		printGreeting(os.Stderr, cfg, n.RegistryURL(), consoleURL)
 	}
 	go reloadOnHangup(ctx, hangup, n.Reload, web.reload)
+	go followLimits(ctx, n, cfg.Memory, log.Logger)
 	var failed error
 	select {
 	case <-n.Failed():

@@ -34,3 +34,10 @@ func raiseHeapGoal(threads int, memory int64) int {
 	})
 	return len(ballast)
 }
+
+// lowerHeapGoal removes a headroom that is too large for a lowered memory limit, against which it counts.
+func lowerHeapGoal(threads int, memory int64) {
+	if int64(len(ballast)) > heapHeadroom(threads, memory) {
+		ballast = nil
+	}
+}
