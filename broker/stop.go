@@ -30,6 +30,9 @@ func (b *Broker) HandOver(ctx context.Context) {
 	}
 }
 
+// SkipTransfers lets the controller replace this leader without an announcement, which a failed node may never apply.
+func (b *Broker) SkipTransfers() { b.lifecycle.SkipTransfers() }
+
 func (b *Broker) handOver(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, handOverTimeout, errors.New("no answer in time"))
 	defer cancel()

@@ -107,6 +107,8 @@ func (n *Node) handOver(how ending) error {
 	if how == stopped && n.cfg.Values.Bool(prop.ControlledShutdownEnable) {
 		if n.Err() == nil {
 			n.broker.UnlessHung(func() { n.broker.DrainQueues(n.mayHandOver) })
+		} else {
+			n.broker.SkipTransfers()
 		}
 		n.broker.HandOver(n.mayHandOver)
 	}

@@ -188,7 +188,7 @@ func (l *loop) heartbeat(mail *mailbox) *kmsg.BrokerHeartbeatRequest {
 	if len(mail.incomplete)+len(mail.logEnds) > 0 {
 		extensions.SetLogEnds(&req.UnknownTags, slices.Concat(mail.incomplete, mail.logEnds))
 	}
-	if l.o.Leader != nil {
+	if l.o.Leader != nil && !mail.skipsTransfers {
 		l.reportTransfers(req)
 	}
 	if l.State() == Running && l.o.Links != nil {

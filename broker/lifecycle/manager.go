@@ -115,11 +115,12 @@ type Manager struct {
 
 // mailbox holds the events that other goroutines report to the goroutine that owns the state.
 type mailbox struct {
-	offset     int64 // last metadata offset that the broker has applied, -1 for none
-	registered bool  // the metadata contains the registration of this process
-	fenced     bool  // the metadata shows this registration as fenced
-	ready      bool  // ReadyToUnfence was called
-	stopping   bool  // Shutdown was called
+	offset         int64 // last metadata offset that the broker has applied, -1 for none
+	registered     bool  // the metadata contains the registration of this process
+	fenced         bool  // the metadata shows this registration as fenced
+	ready          bool  // ReadyToUnfence was called
+	stopping       bool  // Shutdown was called
+	skipsTransfers bool  // SkipTransfers was called
 
 	offline         []ids.DirectoryID
 	offlineReported int              // number of offline directories that the controller knows
@@ -265,6 +266,13 @@ func (m *Manager) SetDraining(partitions []extensions.DrainingPartition) {
 	m.mail.draining = partitions
 	m.mu.Unlock()
 	m.HeartbeatNow()
+}
+
+// SkipTransfers removes extensions.UnreadyTransfersTag from all later heartbeats.
+func (m *Manager) SkipTransfers() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.mail.skipsTransfers = true
 }
 
 // DirectoryFailed reports an offline log directory to the controller with a

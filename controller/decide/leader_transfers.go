@@ -166,7 +166,7 @@ func (e *Env) afterTransfers(d Decision) Decision {
 // stepDown adds the changes by which a stopping broker gives up its partitions, and reports whether it has. Until the
 // broker is ready, it adds only announcements. The broker's next heartbeat repeats the decision.
 func (e *Env) stepDown(d *Decision, id ids.NodeID, decide func(changes *Decision)) bool {
-	if e.Sessions.AwaitsLeader(id, e.Now) { // the changes would be computed for each of many heartbeats
+	if e.Sessions.AwaitsLeader(id, e.Now) && e.Sessions.preparesTransfers(id) { // the changes would be computed for each of many heartbeats
 		if r := &e.Sessions.brokers[id].readiness; r.offset < r.latest.offset || len(r.unready) > 0 {
 			return false
 		}
