@@ -7,13 +7,16 @@ import (
 	"io"
 	"io/fs"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
 
+	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/logdir"
 	"github.com/gregorbroker/gregor/storage/logdir/retired"
+	"github.com/gregorbroker/gregor/storage/partlog"
 	"github.com/gregorbroker/gregor/storage/privatefile"
 	"github.com/gregorbroker/gregor/storage/vfs"
 	"github.com/gregorbroker/gregor/tests/rig/testseed"
@@ -78,6 +81,27 @@ func TestProbeIsNoStrayFile(t *testing.T) {
 	d.write("/d/"+privatefile.Probe, []byte{0})
 	d.write("/d/"+privatefile.MetadataProbe, []byte{0})
 	if list := d.found("/d"); len(list) > 0 {
+		t.Fatal(list)
+	}
+}
+
+func TestKillDuringATruncationDamagesNothing(t *testing.T) {
+	d := kafkas(t)
+	d.must(d.Remove("/d/" + logdir.CleanFile))
+	config, env := partlog.DefaultConfig(), &partlog.Env{Clock: func() int64 { return 0 }, Random: func(int64) int64 { return 0 }}
+	l, err := partlog.Open(partlog.Options{FS: d, Dir: "/d/new-0", TP: ids.TopicPartition{Topic: "new"}, Config: &config, Env: env})
+	d.must(err)
+	for range 2 {
+		b := batch.NewBuilder(batch.Options{})
+		b.Append(0, nil, nil, nil)
+		data, err := b.Bytes()
+		d.must(err)
+		_, err = l.AppendAsLeader(data, 0, partlog.Client, 0, &partlog.Sender{})
+		d.must(err)
+	}
+	d.must(l.TruncateTo(1))
+	list := d.found("/d")
+	if !l.TruncationUnsynced() || slices.ContainsFunc(list, func(f Finding) bool { return !f.Repairable }) {
 		t.Fatal(list)
 	}
 }

@@ -4,8 +4,10 @@ package crashed
 import (
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/gregorbroker/gregor/storage/check"
+	"github.com/gregorbroker/gregor/storage/logdir"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
@@ -13,9 +15,16 @@ import (
 func Check(fsys vfs.FS, dir string) error {
 	var found []error
 	_, err := check.Dirs(fsys, []string{dir}, check.Options{}, func(f check.Finding) {
-		if !f.Repairable && !f.SetAside {
+		if !f.Repairable && !f.SetAside && !reportsUnflushedRecords(f) {
 			found = append(found, fmt.Errorf("gregor check after a crash: %v", f))
 		}
 	})
 	return errors.Join(append(found, err)...)
+}
+
+// reportsUnflushedRecords is true if a checkpoint shows that the log was longer, which a power cut explains. The
+// checkpoint of recovery points names only flushed records.
+func reportsUnflushedRecords(f check.Finding) bool {
+	return strings.HasSuffix(f.Problem, "records are missing") &&
+		(strings.HasSuffix(f.Path, logdir.StartFile) || strings.HasSuffix(f.Path, logdir.ReplicationFile))
 }
