@@ -171,6 +171,7 @@ func (s *suite) all() {
 	s.quorum()
 	s.replication()
 	s.rolls()
+	s.run("upgrade/last-release", upgradeAndBack)
 	s.mirrors()
 	s.apply()
 	s.networks()
