@@ -161,8 +161,8 @@ scale-tests: program
 bench: build
 	$(GO) run ./tests/bench $(BENCH)
 
-docs: ## generate the reference pages and the promised lists
-	$(GO) test -vet=off -p 1 ./protocol/configs ./broker/registry/rest ./cmd/gregor ./tools/scripts ./tests/arch ./tests/process/promises -run '^TestPromised' -rewrite
+docs: ## generate the reference pages and the list of JSON fields
+	$(GO) test -vet=off -p 1 ./protocol/configs ./broker/registry/rest ./cmd/gregor ./tests/arch ./tests/process/promises -run '^TestReferenceOf' -rewrite
 templates:
 	tests/lint/go templates
 pgo: build

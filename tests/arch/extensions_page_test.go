@@ -89,7 +89,7 @@ func callRow(d declared, call *extensions.Declaration) string {
 	return recorded.Row("`"+call.Name+"`", d.comment, carrier, strings.Join(needs, ", "), timeout, capability, call.Without)
 }
 
-func TestPromisedExtensions(t *testing.T) {
+func TestReferenceOfExtensions(t *testing.T) {
 	all := declaredExtensions(t)
 	var fields, capabilities []string
 	byCall := map[string]declared{}

@@ -50,7 +50,7 @@
 // Running tests:
 //
 //   - testseed gives a random test its seed. slow keeps a test out of `make test`, and racetest out of `make race`.
-//   - recorded compares the code with the lists of promises and with generated pages.
+//   - recorded compares the code with golden files and with generated pages.
 //   - gotest runs `go test` for the Makefile, stress repeats tests, and fuzz runs the fuzz targets.
 package rig
 

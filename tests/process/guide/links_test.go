@@ -99,9 +99,9 @@ var metricName = regexp.MustCompile(`\b(?:gregor|kafka)_[a-z0-9_]+`)
 // notMetrics are programs, fixtures and files whose names look like those of metrics.
 var notMetrics = []string{"kafka_exporter", "kafka_protocol", "kafka_broker", "kafka_cluster", "gregor_kafka", "gregor_1"}
 
-// TestMetricsExist compares the guide with the list of metrics, which is generated from the code.
+// TestMetricsExist compares the guide with the reference of metrics, which is generated from the code.
 func TestMetricsExist(t *testing.T) {
-	known := metricName.FindAllString(readPage(t, "tests/process/promises/testdata/metrics.txt").prose, -1)
+	known := metricName.FindAllString(readPage(t, "docs/reference/metrics.md").prose, -1)
 	found := 0
 	for _, file := range guidePages(t) {
 		for _, name := range metricName.FindAllString(readPage(t, file).prose, -1) {

@@ -1,7 +1,6 @@
 package promises
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -9,22 +8,49 @@ import (
 	"time"
 
 	"github.com/gregorbroker/gregor/tests/rig/node"
-	"github.com/gregorbroker/gregor/tests/rig/recorded"
 )
 
-// exitCases are command lines. The words in capitals are replaced, and the exit code is recorded.
-var exitCases = []string{
-	"gregor version", "gregor help", "gregor no-such-command", "gregor --no-such-flag", "gregor version -o yaml",
-	"gregor server", "gregor server MISSING", "gregor server CONFIG --override node.id=x",
-	"gregor format -c CONFIG", "gregor format -c CONFIG -t CLUSTER", "gregor format -c CONFIG -t CLUSTER --ignore-formatted",
-	"gregor check", "gregor check INTACT", "gregor check DAMAGED", "gregor check MISSING",
-	"gregor dump", "gregor dump INTACT", "gregor dump DAMAGED", "gregor dump MISSING",
-	"gregor audit verify AUDIT", "gregor audit verify CONFIG", "gregor audit verify MISSING",
-	"gregor doctor -b BROKER", "gregor doctor -b NEEDS-LOGIN",
-	"gregor topic describe segments -b BROKER", "gregor topic describe no-such-topic -b BROKER", "gregor topic describe -b BROKER",
-	"gregor topic create segments -b BROKER", "gregor group describe no-such-group -b BROKER", "gregor config set topic segments retention.ms=x -b BROKER",
-	"kafka-topics.sh --version", "kafka-topics.sh --help", "kafka-topics.sh --no-such-option", "kafka-topics.sh --bootstrap-server BROKER --list",
-	"kafka-topics.sh --bootstrap-server BROKER --create --topic segments", "kafka-topics.sh --bootstrap-server BROKER --create --topic segments --if-not-exists",
+// exitCases are command lines with their exit codes. The words in capitals are replaced.
+var exitCases = []struct {
+	line string
+	code int
+}{
+	{"gregor version", 0},
+	{"gregor help", 0},
+	{"gregor no-such-command", 2},
+	{"gregor --no-such-flag", 2},
+	{"gregor version -o yaml", 2},
+	{"gregor server", 2},
+	{"gregor server MISSING", 1},
+	{"gregor server CONFIG --override node.id=x", 1},
+	{"gregor format -c CONFIG", 2},
+	{"gregor format -c CONFIG -t CLUSTER", 1},
+	{"gregor format -c CONFIG -t CLUSTER --ignore-formatted", 0},
+	{"gregor check", 2},
+	{"gregor check INTACT", 0},
+	{"gregor check DAMAGED", 1},
+	{"gregor check MISSING", 2},
+	{"gregor dump", 2},
+	{"gregor dump INTACT", 0},
+	{"gregor dump DAMAGED", 1},
+	{"gregor dump MISSING", 1},
+	{"gregor audit verify AUDIT", 0},
+	{"gregor audit verify CONFIG", 1},
+	{"gregor audit verify MISSING", 1},
+	{"gregor doctor -b BROKER", 0},
+	{"gregor doctor -b NEEDS-LOGIN", 1},
+	{"gregor topic describe segments -b BROKER", 0},
+	{"gregor topic describe no-such-topic -b BROKER", 1},
+	{"gregor topic describe -b BROKER", 2},
+	{"gregor topic create segments -b BROKER", 1},
+	{"gregor group describe no-such-group -b BROKER", 1},
+	{"gregor config set topic segments retention.ms=x -b BROKER", 1},
+	{"kafka-topics.sh --version", 0},
+	{"kafka-topics.sh --help", 1},
+	{"kafka-topics.sh --no-such-option", 1},
+	{"kafka-topics.sh --bootstrap-server BROKER --list", 0},
+	{"kafka-topics.sh --bootstrap-server BROKER --create --topic segments", 1},
+	{"kafka-topics.sh --bootstrap-server BROKER --create --topic segments --if-not-exists", 0},
 }
 
 func (c *cluster) testExitCodes(t *testing.T) {
@@ -34,17 +60,16 @@ func (c *cluster) testExitCodes(t *testing.T) {
 	words := strings.NewReplacer("MISSING", filepath.Join(dir, "missing"), "CONFIG", c.broker.Config(), "CLUSTER", node.ClusterID,
 		"INTACT", filepath.Join(unpack(t, recordings(t)[0]), "data"), "DAMAGED", damagedFolder(t), "AUDIT", filepath.Join(c.controller.Dir(), "audit.log"),
 		"BROKER", c.broker.Addr(), "NEEDS-LOGIN", c.logins)
-	var offered []string
-	for _, line := range exitCases {
-		args := strings.Fields(line)
+	for _, want := range exitCases {
+		args := strings.Fields(want.line)
 		for i := range args {
 			args[i] = words.Replace(args[i])
 		}
-		out, code := outcome(t, programs[args[0]], args[1:]...)
-		t.Logf("%s: %.1000s", line, out)
-		offered = append(offered, fmt.Sprintf("%s: %d", line, code))
+		if out, code := outcome(t, programs[args[0]], args[1:]...); code != want.code {
+			t.Errorf("%s exits with status %d, want %d: %.1000s", want.line, code, want.code, out)
+		}
 	}
-	code, err := c.broker.Term(time.Minute)
-	check(t, err)
-	recorded.List(t, "exit-codes.txt", append(offered, fmt.Sprint("gregor server, after SIGTERM: ", code)))
+	if code, err := c.broker.Term(time.Minute); code != 0 || err != nil {
+		t.Errorf("after SIGTERM, the server exits with status %d: %v", code, err)
+	}
 }

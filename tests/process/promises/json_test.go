@@ -127,7 +127,7 @@ var jsonTypes = map[string]any{
 }
 
 // withoutJSON are the commands that accept --output, and print the same text with each value.
-var withoutJSON = []string{"acl", "chart after", "chart before", "cluster", "config", "group", "logdir", "mirror", "quota", "schema", "share", "topic", "txn", "user"}
+var withoutJSON = []string{"chart after", "chart before"}
 
 // fields is a set of entries such as "topic describe: partitions[].leader number".
 type fields map[string]bool
@@ -254,12 +254,28 @@ func (c *cluster) testJSON(t *testing.T) {
 	f.addConsole(t, c)
 	f.addFileCommands(t)
 	f.addLogs(t, c)
-	for _, entry := range recorded.Read(t, "commands.txt") {
-		if command, ok := strings.CutSuffix(strings.TrimPrefix(entry, "gregor "), " --output string"); ok && !slices.Contains(known, command) {
+	for _, command := range commandsWithOutput(t) {
+		if !slices.Contains(known, command) {
 			t.Errorf("gregor %s has --output: add it to jsonCommands or withoutJSON", command)
 		}
 	}
-	recorded.List(t, "json.txt", slices.Collect(maps.Keys(f)))
+	recorded.List(t, "testdata/json.txt", slices.Collect(maps.Keys(f)))
+}
+
+// commandsWithOutput returns the commands for which the reference lists --output, as their own flag or a client flag.
+func commandsWithOutput(t *testing.T) (commands []string) {
+	page, err := os.ReadFile("../../../docs/reference/commands.md")
+	check(t, err)
+	for _, section := range regexp.MustCompile(`(?m)^#{3,4} gregor `).Split(string(page), -1)[1:] {
+		command, text, _ := strings.Cut(section, "\n")
+		if strings.Contains(text, "[client flags]") || strings.Contains(text, "| `-o, --output") {
+			commands = append(commands, command)
+		}
+	}
+	if !slices.Contains(commands, "topic list") || !slices.Contains(commands, "version") {
+		t.Errorf("the reference has only these commands with --output: %q", commands)
+	}
+	return commands
 }
 
 // addServerCheck adds the fields of `gregor server --check`, with variables that leave none of them empty.

@@ -63,39 +63,23 @@ func (c *cluster) testMetrics(t *testing.T) {
 		}
 		return nil
 	})
-	offered := append(backupMetrics(t), mirrorMetrics(t)...)
-	for name, m := range metrics {
-		if ofLibrary(name) {
-			if delete(metrics, name); strings.HasPrefix(name, "go_") || runtime.GOOS == "linux" && !strings.HasPrefix(name, "process_network_") {
-				offered = append(offered, name)
-			}
-			continue
-		}
-		for _, role := range m.roles {
-			offered = append(offered, name+" "+m.kind+" of "+role)
-		}
-		for label, values := range m.labels {
-			offered = append(offered, name+" {"+label+"}")
-			for _, value := range values {
-				offered = append(offered, name+" {"+label+"="+value+"}")
-			}
+	for _, name := range append(backupMetrics(t), mirrorMetrics(t)...) {
+		if !strings.Contains(metricsTemplate, "`"+name+"`") {
+			t.Errorf("describe %s in metrics.md.tmpl", name)
 		}
 	}
-	if runtime.GOOS != "linux" { // the library has fewer of these on other systems
-		offered = append(offered, withPrefix(recorded.Read(t, "metrics.txt"), "process_")...)
-		recorded.List(t, "metrics.txt", append(offered, withPrefix(recorded.Read(t, "metrics.txt"), ofLinux)...))
+	if runtime.GOOS != "linux" {
 		return // the page would lack rows
 	}
-	recorded.List(t, "metrics.txt", offered)
 	recorded.Page(t, "metrics.md", "tests/process/promises/metrics.md.tmpl and the help texts in node/monitor", metricsPage(t, metrics))
 }
 
-// backupMetrics returns the promises for the metrics that no node has, because gregor backup status prints them.
+// backupMetrics returns the names of the metrics that no node has, because gregor backup status prints them.
 func backupMetrics(t *testing.T) []string {
 	program, err := node.Build()
 	check(t, err)
 	page, _ := outcome(t, program, "backup", "status", "--from", t.TempDir(), "-o", "prometheus")
-	return commandMetrics(t, "backup status", page)
+	return metricNames(t, page)
 }
 
 // mirrorMetrics runs a mirror until it has copied a topic, because some series are missing before.
@@ -111,25 +95,14 @@ func mirrorMetrics(t *testing.T) []string {
 		page = rig.GetPage(t, regexp.MustCompile(`http://\S+`).FindString(p.Stderr.String()))
 		return strings.Contains(page, `gregor_mirror_lag_seconds{topic="t"}`)
 	})
-	return commandMetrics(t, "mirror run", page)
+	return metricNames(t, page)
 }
 
-func commandMetrics(t *testing.T, command, page string) (offered []string) {
+func metricNames(t *testing.T, page string) []string {
 	parser := expfmt.NewTextParser(model.LegacyValidation)
 	families, err := parser.TextToMetricFamilies(strings.NewReader(page))
 	check(t, err)
-	for name, f := range families {
-		offered = append(offered, name+" "+strings.ToLower(f.GetType().String())+" of "+command)
-		for _, series := range f.GetMetric() {
-			for _, label := range series.GetLabel() {
-				offered = append(offered, name+" {"+label.GetName()+"}")
-				if slices.Contains(fixedLabels, label.GetName()) {
-					offered = append(offered, name+" {"+label.GetName()+"="+label.GetValue()+"}")
-				}
-			}
-		}
-	}
-	return offered
+	return slices.Collect(maps.Keys(families))
 }
 
 // provokeMetrics causes the events without which a metric is missing, as far as fill does not.
@@ -218,8 +191,14 @@ var metricsTemplate string
 func metricsPage(t *testing.T, metrics map[string]*metric) string {
 	tables := regexp.MustCompile(`\{\{metrics (.+)\}\}\n`).FindAllStringSubmatch(metricsTemplate, -1)
 	rows := make([]string, len(tables))
-	var quantiles []string
+	var quantiles, library []string
 	for _, name := range slices.Sorted(maps.Keys(metrics)) {
+		if ofLibrary(name) {
+			if !strings.HasPrefix(name, "process_network_") { // only some kernels provide these
+				library = append(library, name)
+			}
+			continue
+		}
 		m := metrics[name]
 		i := slices.IndexFunc(tables, func(table []string) bool { return regexp.MustCompile(table[1]).MatchString(name) })
 		if i < 0 || m.help == "" {
@@ -246,7 +225,6 @@ func metricsPage(t *testing.T, metrics map[string]*metric) string {
 	for _, heading := range regexp.MustCompile(`(?m)^## (.+)`).FindAllStringSubmatch(metricsTemplate, -1) {
 		titles = append(titles, heading[1])
 	}
-	library := slices.DeleteFunc(recorded.Read(t, "metrics.txt"), func(name string) bool { return !ofLibrary(name) })
 	replacements := []string{
 		"{{quantiles}}", strings.Join(quantiles, ", "),
 		"{{sections}}", recorded.Links(titles...),

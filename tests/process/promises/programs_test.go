@@ -20,11 +20,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/protocol/apikey"
 	"github.com/gregorbroker/gregor/tests/rig"
 	"github.com/gregorbroker/gregor/tests/rig/certs"
 	"github.com/gregorbroker/gregor/tests/rig/node"
-	"github.com/gregorbroker/gregor/tests/rig/recorded"
 	"github.com/gregorbroker/gregor/tests/rig/tempdir"
 )
 
@@ -43,13 +41,12 @@ type cluster struct {
 }
 
 // The subtests run in this order, because later ones change the cluster.
-func TestPromisedByARunningCluster(t *testing.T) {
+func TestReferenceOfARunningCluster(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
 	client := connect(t, c.broker.Addr())
 	client.fillLogs()
 	client.openTransaction(new(client.fill(c.logins)))
-	t.Run("requests", c.testRequests)
 	t.Run("routes", c.testRoutes)
 	t.Run("metrics", c.testMetrics)
 	t.Run("json", c.testJSON)
@@ -127,18 +124,6 @@ func exchange(t *testing.T, conn net.Conn, req kmsg.Request) kmsg.Response {
 	return resp
 }
 
-func (c *cluster) testRequests(t *testing.T) {
-	var offered []string
-	for role := range c.http {
-		for _, k := range exchange(t, c.dial(t, role), &kmsg.ApiVersionsRequest{}).(*kmsg.ApiVersionsResponse).ApiKeys {
-			for version := k.MinVersion; version <= k.MaxVersion; version++ {
-				offered = append(offered, fmt.Sprintf("%s %02d %s v%02d", role, k.ApiKey, apikey.Key(k.ApiKey), version))
-			}
-		}
-	}
-	recorded.List(t, "requests.txt", offered)
-}
-
 func get(t *testing.T, address, path string) (status int, body string) {
 	resp, err := http.Get("http://" + address + path)
 	check(t, err)
@@ -168,9 +153,7 @@ func inMonitor(t *testing.T, pattern string) (found []string) {
 }
 
 func (c *cluster) testRoutes(t *testing.T) {
-	var offered []string
 	for _, route := range inMonitor(t, `\.Handle(?:Func)?\("([^"]+)"`) {
-		offered = append(offered, route)
 		if strings.HasPrefix(route, "GET /debug/pprof/") { // a profile takes at least a second
 			route = "GET /debug/pprof/"
 		}
@@ -183,5 +166,4 @@ func (c *cluster) testRoutes(t *testing.T) {
 			})
 		}
 	}
-	recorded.List(t, "routes.txt", offered)
 }

@@ -21,7 +21,7 @@ import (
 	"github.com/gregorbroker/gregor/tests/rig"
 )
 
-// served is gregor run without a command. Other people's programs send the lines of this file, so change none.
+// served is gregor run without a command. The lines of this file are the documented protocol.
 type served struct {
 	t        *testing.T
 	requests io.Writer

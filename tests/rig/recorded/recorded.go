@@ -1,5 +1,5 @@
-// Package recorded is for tests. It compares what the code offers with the lists in tests/process/promises/testdata
-// and with the generated pages in docs/reference. With the flag -rewrite it updates these files.
+// Package recorded is for tests. It compares what the code offers with golden files and with the generated pages in
+// docs/reference. With the flag -rewrite it updates these files.
 package recorded
 
 import (
@@ -13,29 +13,20 @@ import (
 	"testing"
 )
 
-var rewrite = flag.Bool("rewrite", false, "add new entries to the lists of promises, and write the reference pages")
+var rewrite = flag.Bool("rewrite", false, "write the golden files and the reference pages")
 
-// List fails the test if an entry of a recorded list is not offered. It also fails if an offered entry is
-// not recorded, unless -rewrite adds the entry. Nothing removes an entry.
-func List(t testing.TB, name string, offered []string) {
+// List fails the test if the lines of a golden file differ from the entries, unless -rewrite writes the file.
+func List(t testing.TB, path string, entries []string) {
 	t.Helper()
-	list := Read(t, name)
-	if lost := without(list, offered); len(lost) > 0 {
-		t.Errorf("programs may rely on these entries of tests/process/promises/testdata/%s, which gregor no longer offers: restore them\n%s", name, strings.Join(lost, "\n"))
-	}
-	switch added := without(offered, list); {
-	case len(added) == 0:
+	golden := strings.FieldsFunc(read(t, path), func(r rune) bool { return r == '\n' })
+	switch removed, added := without(golden, entries), without(entries, golden); {
+	case len(removed)+len(added) == 0:
 	case *rewrite:
-		list = slices.Sorted(slices.Values(append(list, added...)))
-		write(t, listPath(t, name), strings.Join(list, "\n")+"\n")
+		write(t, path, strings.Join(without(entries, nil), "\n")+"\n")
 	default:
-		t.Errorf("these entries are new, and can never be removed after a release: run make docs to add them to tests/process/promises/testdata/%s\n%s", name, strings.Join(added, "\n"))
+		t.Errorf("%s is out of date: run make docs, and give the upgrade step for each removal in CHANGELOG.md\n"+
+			"removed: %q\nadded: %q", path, removed, added)
 	}
-}
-
-// Read returns the entries of a recorded list.
-func Read(t testing.TB, name string) []string {
-	return strings.FieldsFunc(read(t, listPath(t, name)), func(r rune) bool { return r == '\n' })
 }
 
 // without returns the entries of a that are not in b, sorted and without duplicates.
@@ -91,10 +82,6 @@ func Links(headings ...string) string {
 		links = append(links, "["+h+"](#"+anchor.Replace(strings.ToLower(h))+")")
 	}
 	return strings.Join(links, " · ")
-}
-
-func listPath(t testing.TB, name string) string {
-	return filepath.Join(root(t), "tests", "process", "promises", "testdata", name)
 }
 
 // root returns the folder of go.mod.

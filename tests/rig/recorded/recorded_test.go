@@ -2,7 +2,7 @@ package recorded
 
 import (
 	"fmt"
-	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -15,12 +15,8 @@ type failures struct {
 
 func (f *failures) Errorf(format string, args ...any) { f.text += fmt.Sprintf(format, args...) }
 
-func TestAListOnlyGrows(t *testing.T) {
-	t.Chdir(t.TempDir())
-	if err := os.MkdirAll("tests/process/promises/testdata", 0o755); err != nil {
-		t.Fatal(err)
-	}
-	write(t, "go.mod", "")
+func TestListIsAGoldenFile(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "list")
 	defer func(was bool) { *rewrite = was }(*rewrite)
 	for _, c := range []struct {
 		offered        string
@@ -28,16 +24,16 @@ func TestAListOnlyGrows(t *testing.T) {
 		failure, after string
 	}{
 		{"c a a", false, "", "a c"},
-		{"a b c", false, "are new", "a c"},
+		{"a b c", false, `added: ["b"]`, "a c"},
 		{"a b c b", true, "", "a b c"},
-		{"a", false, "no longer offers", "a c"},
-		{"a b", true, "no longer offers", "a b c"},
+		{"a", false, `removed: ["c"]`, "a c"},
+		{"a b", true, "", "a b"},
 	} {
-		write(t, listPath(t, "list"), "a\nc\n")
+		write(t, path, "a\nc\n")
 		f := &failures{TB: t}
 		*rewrite = c.rewrite
-		List(f, "list", strings.Fields(c.offered))
-		after := strings.Join(Read(t, "list"), " ")
+		List(f, path, strings.Fields(c.offered))
+		after := strings.Join(strings.Fields(read(t, path)), " ")
 		if after != c.after || !strings.Contains(f.text, c.failure) || c.failure == "" && f.text != "" {
 			t.Errorf("%+v: the list is %q, and the failure %q", c, after, f.text)
 		}

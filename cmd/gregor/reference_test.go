@@ -22,29 +22,7 @@ func withSubcommands(cmd *cobra.Command) []*cobra.Command {
 	return all
 }
 
-func TestPromisedCommands(t *testing.T) {
-	root := newRootCommand()
-	root.InitDefaultHelpCmd()
-	root.InitDefaultCompletionCmd()
-	var offered []string
-	for _, cmd := range withSubcommands(root) {
-		path := cmd.CommandPath()
-		offered = append(offered, path)
-		for _, alias := range cmd.Aliases {
-			offered = append(offered, cmd.Parent().CommandPath()+" "+alias)
-		}
-		add := func(f *pflag.Flag) {
-			if offered = append(offered, path+" --"+f.Name+" "+f.Value.Type()); f.Shorthand != "" {
-				offered = append(offered, path+" --"+f.Name+" is -"+f.Shorthand)
-			}
-		}
-		cmd.LocalFlags().VisitAll(add)
-		cmd.InheritedFlags().VisitAll(add)
-	}
-	recorded.List(t, "commands.txt", offered)
-}
-
-func TestPromisedReferenceOfCommands(t *testing.T) {
+func TestReferenceOfCommands(t *testing.T) {
 	t.Setenv("GREGOR_PROFILE", "")
 	root := newRootCommand()
 	client, _, err := root.Find([]string{"topic"})

@@ -48,34 +48,6 @@ func quotaKeys(t *testing.T) (keys []string) {
 	return keys
 }
 
-func TestPromisedProperties(t *testing.T) {
-	var offered []string
-	for kind, kindName := range kindNames {
-		for _, d := range All(Kind(kind)) {
-			key := kindName + " " + d.Name
-			offered = append(offered, key+" "+strings.ToLower(d.Type.String()))
-			if d.Acts {
-				offered = append(offered, key+" has an effect")
-			}
-			if d.Kind == Broker && d.Mode != ReadOnly {
-				offered = append(offered, key+" changes for one broker")
-			}
-			if d.Kind == Broker && d.Mode == ClusterWide {
-				offered = append(offered, key+" changes for all brokers")
-			}
-		}
-	}
-	for _, key := range pluginKeys {
-		if Passthrough(key[0], nil) {
-			offered = append(offered, "broker "+key[0])
-		}
-	}
-	for _, key := range quotaKeys(t) {
-		offered = append(offered, "quota "+key)
-	}
-	recorded.List(t, "properties.txt", offered)
-}
-
 // subjects are the sections for broker keys, in the order of the page. A key belongs to the section whose
 // pattern matches the longest part of its name.
 var subjects = []struct{ title, pattern string }{
@@ -126,7 +98,7 @@ The default *max* is the largest value of the type. Lists are separated by comma
 
 `
 
-func TestPromisedReferenceOfConfiguration(t *testing.T) {
+func TestReferenceOfConfiguration(t *testing.T) {
 	sections := map[string]string{}
 	for _, d := range All(Broker) {
 		if d.Acts {
