@@ -32,6 +32,7 @@ func Asks(cmd *cobra.Command) bool {
 }
 
 // Confirm asks a question before a command destroys data. It returns nil if the command may go on.
+// Silence is never a yes, because a script without input cannot be told from a person who has left.
 func Confirm(cmd *cobra.Command, question string) error {
 	if !Asks(cmd) {
 		return nil
@@ -40,25 +41,15 @@ func Confirm(cmd *cobra.Command, question string) error {
 	fmt.Fprintf(out, "%s [y/N] ", human.Text(question))
 	ctx, cancel := context.WithTimeout(cmd.Context(), AnswerTimeout)
 	defer cancel()
-	answer, err := readAnswer(ctx, in, out)
+	answer, err := bufio.NewReader(io.LimitReader(Interruptible(ctx, in), maxAnswerBytes)).ReadString('\n')
 	answer = strings.ToLower(strings.TrimSpace(answer))
 	switch {
-	case errors.Is(err, errNoKeyboard):
-		fmt.Fprintln(out, "yes")
-		return nil
 	case err != nil: // Ctrl-C, Ctrl-D or the timeout
 		fmt.Fprintln(out)
 	case answer == "y" || answer == "yes":
 		return nil
 	}
 	return ErrDeclined
-}
-
-// errNoKeyboard means that no input reaches a terminal. A script has such a terminal under docker exec -t and ssh -tt.
-var errNoKeyboard = errors.New("the terminal has no input")
-
-func readLine(ctx context.Context, in io.Reader) (string, error) {
-	return bufio.NewReader(io.LimitReader(Interruptible(ctx, in), maxAnswerBytes)).ReadString('\n')
 }
 
 // asTerminal returns nil for anything but a terminal, also for /dev/null.

@@ -30,10 +30,8 @@ A prompt for a password has the same limit.
 are kept today. Kafka's scripts never ask.
 
 A command does not ask in a script, under xargs or timeout, or if its standard error
-is redirected. If a script gives it a terminal without input (docker exec -t, ssh -tt),
-it asks the terminal for its status, and goes on if neither the reply nor a key arrives
-within 6 seconds; --execute saves that time. A script needs --execute if it passes on
-your real terminal (docker exec -it, docker compose exec), or runs in a console of Windows.`,
+is redirected. A script needs --execute if it gives the command a terminal of its own
+(docker exec -t, docker compose exec, ssh -t), or runs in a console of Windows.`,
 		Example: "  gregor topic delete orders --dry-run\n  gregor topic delete orders --execute",
 	}
 }
