@@ -81,7 +81,7 @@ func (w *Impairments) OwnSlowness() extensions.Slowness {
 func (w *Impairments) chooseUnwanted(next *impairedBrokers) {
 	action := w.m.broker.Load().String(prop.GregorSlowBrokerAction)
 	dropsSlow := action == configs.SlowBrokerLeaveISR
-	dropsStalling := dropsSlow || action == configs.SlowBrokerLeaveISROnStall || action == configs.SlowBrokerActOnStall
+	dropsStalling := dropsSlow || action == configs.SlowBrokerActOnStall
 	next.allowances = map[ids.NodeID]*delay.Allowance{}
 	for _, i := range next.all {
 		switch {

@@ -26,7 +26,7 @@ func healthPolicy(action string) health.Policy {
 	switch action {
 	case configs.SlowBrokerReport:
 		return health.OnlyReport
-	case configs.SlowBrokerMoveLeaders, configs.SlowBrokerLeaveISROnStall, configs.SlowBrokerLeaveISR:
+	case configs.SlowBrokerLeaveISR:
 		return health.AvoidSlow
 	}
 	return health.AvoidStalling

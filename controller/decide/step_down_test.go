@@ -11,7 +11,7 @@ import (
 // A leader that still regards its follower as impaired expects no election, and acknowledges writes with acks=1.
 func TestSlowLeaderIsReplacedOnlyWhenItKnowsTheImpairedBrokers(t *testing.T) {
 	e := kafkaLike(t)
-	action := &records.ConfigRecord{ResourceType: 4, Name: "gregor.slow.broker.action", Value: new("move-leaders")}
+	action := &records.ConfigRecord{ResourceType: 4, Name: "gregor.slow.broker.action", Value: new("leave-isr")}
 	e.apply(t, Decision{Records: []records.Versioned{{Record: action}}})
 	leader, follower := e.join(t, 2, 1), e.join(t, 3, 1)
 	e.createOn(t, 2, 3)

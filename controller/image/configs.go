@@ -2,6 +2,7 @@ package image
 
 import (
 	"maps"
+	"strings"
 
 	"github.com/gregorbroker/gregor/controller/records"
 	"github.com/gregorbroker/gregor/internal/sortedmap"
@@ -80,9 +81,21 @@ func (d *Delta) replayConfig(r *records.ConfigRecord) error {
 	if r.Value == nil {
 		delete(m, r.Name)
 	} else {
-		m[r.Name] = *r.Value
+		m[r.Name] = currentValue(r.Name, *r.Value)
 	}
 	return nil
+}
+
+// currentValue replaces a value that only an earlier release could store. An invalid value would make the broker use
+// that of its file, and refuse each further change of its configuration.
+func currentValue(key, stored string) string {
+	if key != "gregor.slow.broker.action" {
+		return stored
+	}
+	if action := strings.TrimSpace(stored); action == "move-leaders" || action == "leave-isr-on-stall" {
+		return "act-on-stall"
+	}
+	return stored
 }
 
 // FormerClaimers has a key for each group whose gregor.share.transactions.enable was removed. Its claims may still be open. The

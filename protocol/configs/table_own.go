@@ -74,12 +74,10 @@ var ownKeys = []row{
 	{"gregor.fast.fencing.enable", Boolean, "true", nil, Low, ReadOnly, acts | internal,
 		"If true, the controller fences a broker as soon as its heartbeat connection is closed and its ports refuse connections, and moves leaderships away from brokers that are slow, stall or cannot be reached; otherwise it acts only when a session expires."},
 	{"gregor.slow.broker.action", String, SlowBrokerActOnStall,
-		oneOf(SlowBrokerReport, SlowBrokerActOnStall, SlowBrokerMoveLeaders, SlowBrokerLeaveISROnStall,
-			SlowBrokerLeaveISR), Medium, ClusterWide, acts | internal,
+		oneOf(SlowBrokerReport, SlowBrokerActOnStall, SlowBrokerLeaveISR), Medium, ClusterWide, acts | internal,
 		"What happens to a broker that is slow or stalls. With report, it is only reported. " +
 			"With act-on-stall, a slow broker is only reported, and a stalling one loses its leaderships " +
-			"and leaves the ISRs. With move-leaders, both lose their leaderships. With leave-isr-on-stall, " +
-			"a stalling broker also leaves the ISRs, and with leave-isr both do. All nodes need the same value."},
+			"and leaves the ISRs. With leave-isr, both do. All nodes need the same value."},
 	{"gregor.balance.auto.enable", Boolean, "false", nil, Low, ClusterWide, acts | internal,
 		"If true, the active controller fills new brokers, empties cordoned ones, replaces the replicas of dead ones, repairs racks and relieves full disks."},
 	{"gregor.balance.auto.interval.ms", Int, "60000", atLeast(10), Low, ClusterWide, acts | internal,
@@ -148,9 +146,7 @@ const (
 // The values of gregor.slow.broker.action. The default does not act on slowness, because healthy brokers can be slow
 // too: one has an older disk, or leads a hot partition, whose next leader would be as slow.
 const (
-	SlowBrokerReport          = "report"
-	SlowBrokerActOnStall      = "act-on-stall"
-	SlowBrokerMoveLeaders     = "move-leaders"
-	SlowBrokerLeaveISROnStall = "leave-isr-on-stall"
-	SlowBrokerLeaveISR        = "leave-isr"
+	SlowBrokerReport     = "report"
+	SlowBrokerActOnStall = "act-on-stall"
+	SlowBrokerLeaveISR   = "leave-isr"
 )

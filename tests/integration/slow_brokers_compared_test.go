@@ -70,9 +70,6 @@ func drawSlowCase(seed uint64) slowCase {
 		x.partitions = x.partitions[:1] // this limit is per connection, so the capacity would depend on the number of leaders
 	}
 	x.action = drawOne(r, "leave-isr", defaultSlowAction())
-	if x.action != "leave-isr" && r.IntN(2) == 0 {
-		x.action = "leave-isr-on-stall"
-	}
 	cannotKeepUp := len(x.partitions) == 1 && x.disk > 0
 	x.worsens = cannotKeepUp && x.crashes && x.action != "leave-isr" // the manual names this risk of leave-isr
 	return x

@@ -257,7 +257,6 @@ func TestSlowBrokerRespectsRacksAndSettings(t *testing.T) {
 		"a shared rack":  {"abb", nil, 2, 1},
 		"the other rack": {"aab", nil, 3, 1},
 		"own lag":        {"abc", []string{"replica.lag.time.max.ms", "30000"}, 3, 1},
-		"only leaders":   {"abc", []string{slowAction, "move-leaders"}, 3, 1},
 		"turned off":     {"abc", []string{"gregor.fast.fencing.enable", "false"}, 3, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -466,8 +465,7 @@ func TestSlowBrokerActionChangesWithoutARestart(t *testing.T) {
 		for _, step := range []struct {
 			action         string
 			isr, elections int
-		}{{"move-leaders", 3, 1}, {"leave-isr-on-stall", 3, 1}, {"leave-isr", 2, 1}, {"report", 3, 2},
-			{"act-on-stall", 3, 2}} {
+		}{{"leave-isr", 2, 1}, {"report", 3, 2}, {"act-on-stall", 3, 2}} {
 			_, err := c.Admin.AlterBrokerConfigs(c.Ctx, []kadm.AlterConfig{{Name: slowAction, Value: &step.action}})
 			c.Must(err)
 			time.Sleep(10 * time.Second)
@@ -481,9 +479,7 @@ func TestSlowBrokerActionChangesWithoutARestart(t *testing.T) {
 // One broker has an older disk, and is in all ISRs.
 func TestSlowBrokerInSyncBlocksNoRestart(t *testing.T) {
 	t.Parallel()
-	for action, elections := range map[string]int32{
-		defaultSlowAction(): 0, "report": 0, "move-leaders": 1, "leave-isr-on-stall": 1,
-	} {
+	for _, action := range []string{defaultSlowAction(), "report"} {
 		t.Run(action, func(t *testing.T) {
 			rig.Run(t, func(t *testing.T) {
 				c := startSlow(t, rig.Options{Controllers: 1}, slowAction, action, "gregor.http.listener", "127.0.0.1:0")
@@ -491,8 +487,8 @@ func TestSlowBrokerInSyncBlocksNoRestart(t *testing.T) {
 				c.produce("flushed", []int{0})
 				c.Must(c.SetDiskFault(rig.Disk{Node: c.victim}, faultdisk.Fault{SyncDelay: 40 * time.Millisecond}))
 				time.Sleep(20 * time.Second)
-				if n := c.elections(); n != elections {
-					t.Errorf("%d elections, want %d", n, elections)
+				if n := c.elections(); n != 0 {
+					t.Errorf("%d elections, want none", n)
 				}
 				c.expectRestartAllowed()
 				c.expectReportOfSlowDisk()
