@@ -34,7 +34,7 @@ func (n *Node) assemble() error {
 		return explainRelativePath(err)
 	}
 	n.certificates = certs
-	if err := refuseUnenforced(n.cfg, n.o.FS, certs.waivedRules()); err != nil {
+	if err := refuseUnenforced(n.cfg, n.o.FS); err != nil {
 		return err
 	}
 	if n.ports, err = reservePorts(n.cfg, n.o.Reserve); err != nil {
@@ -69,7 +69,7 @@ func (n *Node) assemble() error {
 	if err := n.assembleRoles(users); err != nil {
 		return err
 	}
-	n.reportUnenforced() // the folder of the metadata log exists now
+	n.logUnenforced(n.cfg.Values)
 	if n.controllers != nil {
 		handler := n.controller.Handler()
 		if n.broker == nil {

@@ -103,7 +103,8 @@ func (c *certificates) load(o tlsconfig.Options) (*tlsconfig.Listener, *configs.
 	c.mu.Lock()
 	published := c.values
 	c.mu.Unlock()
-	if err != nil && published != v {
+	// A stored certificate that nodes reject stops the start, because the settings in the file may admit more clients.
+	if err != nil && published != v && !errors.Is(err, tlsconfig.ErrOwnCertificate) {
 		if older, failed := tlsconfig.Load(published, o); failed == nil {
 			l, err = older, nil
 		}

@@ -223,15 +223,6 @@ func (c *certificates) revocationWarnings() (out []string) {
 	return out
 }
 
-// waivedRules returns a line for each of Java's checks of certificates that a listener does not apply.
-func (c *certificates) waivedRules() (out []string) {
-	listeners, _ := c.present()
-	for _, l := range listeners {
-		out = append(out, l.WaivedRules()...)
-	}
-	return out
-}
-
 // revocationsDue maps listeners to the expiry of a revocation list that must be replaced now, in ms since 1970.
 func (c *certificates) revocationsDue() map[string]int64 {
 	out := map[string]int64{}

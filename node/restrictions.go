@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -21,37 +20,32 @@ import (
 )
 
 // A node must admit nobody whom Apache Kafka would keep out, so it does not start with a restriction that it cannot
-// enforce. But an upgrade must not stop a node that an earlier release has run. Such a node logs these restrictions as
-// errors, and doctor reports them. The exception ends with its first start without them, at which the node creates the
-// empty file privatefile.RestrictionsEnforced.
+// enforce. Only a restriction in the stored dynamic configuration does not stop a node that has run gregor, because the
+// node must run to learn that the value was deleted. The node logs such a restriction as an error, and doctor reports it.
 
 // CheckRestrictions returns the error with which Start would refuse the restrictions of a configuration, and those
 // that Start would only log. The warnings also name expired revocation lists. It changes no file.
 func CheckRestrictions(o Options) (warnings []string, _ error) {
 	o = o.withDefaults()
-	var waived []string
 	if certs, _, err := loadCertificates(o.Config, o.FS, o.Log.Logger); err == nil { // CheckSecurity reports the error
-		waived, warnings = certs.waivedRules(), certs.revocationWarnings()
+		warnings = certs.revocationWarnings()
 	}
-	if err := refuseUnenforced(o.Config, o.FS, waived); err != nil {
+	if err := refuseUnenforced(o.Config, o.FS); err != nil {
 		return warnings, err
 	}
-	return slices.Concat(warnings, unenforcedWithStored(o.Config, o.FS), waived), nil
+	return append(warnings, unenforcedWithStored(o.Config, o.FS)...), nil
 }
 
-// refuseUnenforced is the check of Start. waived are the lines of certificates.waivedRules.
-func refuseUnenforced(cfg *config.Node, fsys vfs.FS, waived []string) error {
+// refuseUnenforced is the check of Start.
+func refuseUnenforced(cfg *config.Node, fsys vfs.FS) error {
 	has := func(name string) bool {
-		_, err := fsys.Stat(besideMetadataLog(cfg, name))
+		_, err := fsys.Stat(filepath.Join(cfg.MetadataDir, format.MetadataFolder, name))
 		return err == nil
 	}
-	switch hasRunGregor := has(privatefile.HighWatermark) || has(privatefile.LastCommitted); {
-	case !hasRunGregor:
-		return errors.Join(asErrors(append(unenforcedWithStored(cfg, fsys), waived...)), checkStoredSecurity(cfg, fsys))
-	case has(privatefile.RestrictionsEnforced): // a stored value can be deleted only while the node runs
-		return asErrors(append(cfg.Unenforced(cfg.Values, nil), waived...))
+	if hasRunGregor := has(privatefile.HighWatermark) || has(privatefile.LastCommitted); hasRunGregor {
+		return asErrors(cfg.Unenforced(cfg.Values, nil))
 	}
-	return nil
+	return errors.Join(asErrors(unenforcedWithStored(cfg, fsys)), checkStoredSecurity(cfg, fsys))
 }
 
 // checkStoredSecurity returns an error if the stored TLS or SASL settings cannot be used. The node would fall back to
@@ -69,27 +63,6 @@ func checkStoredSecurity(cfg *config.Node, fsys vfs.FS) error {
 			cfg.ID, err)
 	}
 	return nil
-}
-
-// reportUnenforced logs the restrictions that the start has tolerated, or records that there are none.
-func (n *Node) reportUnenforced() {
-	n.logUnenforced(n.cfg.Values)
-	waived := n.certificates.waivedRules()
-	for _, line := range waived {
-		n.log.Error(line)
-	}
-	if len(waived) > 0 || len(*n.restrictions.lines.Load()) > 0 {
-		return
-	}
-	// After an error, such as a full disk, the next start tries again.
-	f, err := n.o.FS.OpenFile(besideMetadataLog(n.cfg, privatefile.RestrictionsEnforced), os.O_RDWR|os.O_CREATE)
-	if err == nil {
-		_ = f.Close()
-	}
-}
-
-func besideMetadataLog(cfg *config.Node, name string) string {
-	return filepath.Join(cfg.MetadataDir, format.MetadataFolder, name)
 }
 
 func unenforcedWithStored(cfg *config.Node, fsys vfs.FS) []string {
@@ -145,7 +118,7 @@ func (n *Node) refuseNewlyUnenforced(v *configs.Values) error {
 
 // unenforced returns the lines for doctor. Kafka also ignores the ACLs without an authorizer, so they stop no node.
 func (n *Node) unenforced() []string {
-	lines := slices.Concat(*n.restrictions.lines.Load(), n.certificates.waivedRules())
+	lines := slices.Clone(*n.restrictions.lines.Load())
 	if n.cfg.Broker && n.authorizer == nil && n.controller.Image().ACLs.Len() > 0 {
 		lines = append(lines, "the cluster stores ACLs, but this broker has no authorizer, so every client has full "+
 			"access: set authorizer.class.name="+config.StandardAuthorizer+" and super.users")

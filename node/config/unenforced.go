@@ -13,8 +13,6 @@ import (
 // Unenforced returns a line for each restriction that Apache Kafka would enforce with this configuration, and that the
 // node does not. Each line names the replacement, and contains no secret. v includes the dynamic configuration, and
 // stored is that of this node as the metadata has it.
-//
-// Unlike the errors of Load, these lines do not stop a node that is upgraded from an earlier release.
 func (n *Node) Unenforced(v *configs.Values, stored map[string]string) []string {
 	listeners := n.ControllerListeners
 	if n.Broker {

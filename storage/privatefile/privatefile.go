@@ -28,7 +28,7 @@ const (
 	HighWatermark = "high-watermark" // the records before it are committed and on this disk
 	LastCommitted = "last-committed" // no leader may remove the records before it
 
-	RestrictionsEnforced = "restrictions-enforced" // the node has once started without a restriction that it ignores
+	RestrictionsEnforced = "restrictions-enforced" // empty and unused; earlier releases have left it
 )
 
 // Files that exist only while a disk is tested.

@@ -37,7 +37,7 @@ func awaitFinding(t *testing.T, srv *node.Server, texts ...string) {
 	})
 }
 
-func TestUnenforcedRestrictionStopsAllButAnUpgradedNode(t *testing.T) {
+func TestUnenforcedRestrictionStopsEveryNode(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
 		const plugin, line = "client.quota.callback.class=io.example.Mine", "io.example.Mine is not enforced"
 		srv := rig.NewNode(t, node.Place{}, nil)
@@ -48,17 +48,10 @@ func TestUnenforcedRestrictionStopsAllButAnUpgradedNode(t *testing.T) {
 		}
 		rig.Must(t, srv.Start())
 		rig.Must(t, srv.Kill())
-		if err := srv.Start(plugin); err == nil {
-			t.Fatal("the node has started with a restriction that was added later")
+		_ = os.Remove(filepath.Join(srv.MetadataDir(), privatefile.RestrictionsEnforced)) // no file decides the refusal
+		if err := srv.Start(plugin); err == nil || !strings.Contains(srv.Output(), line) {
+			t.Fatalf("a node that has run before: %v\n%s", err, srv.Output())
 		}
-		// as an earlier release
-		rig.Must(t, os.Remove(filepath.Join(srv.MetadataDir(), privatefile.RestrictionsEnforced)))
-		rig.Must(t, srv.Start(plugin))
-		rig.Stop(t, srv)
-		rig.Must(t, srv.Start(plugin))
-		rig.AwaitLine(t, srv, "ERROR.*"+line)
-		awaitFinding(t, srv, line, "[restriction-ignored]")
-		rig.Must(t, rig.SetBrokerConfigs(t, rig.AdminOf(t, srv), "max.connections=100"))
 	})
 }
 
@@ -73,7 +66,7 @@ func storeUnchecked(t *testing.T, controller *rig.Session, key, value string) {
 
 // removePrivateFiles makes the metadata log look like one of Apache Kafka.
 func removePrivateFiles(t *testing.T, srv *node.Server) {
-	for _, name := range privatefile.Names[privatefile.MetadataLog] {
+	for _, name := range []string{privatefile.HighWatermark, privatefile.LastCommitted} {
 		rig.Must(t, os.Remove(filepath.Join(srv.MetadataDir(), name)))
 	}
 }
@@ -106,6 +99,7 @@ func TestStoredRestrictionStopsTheFirstStart(t *testing.T) {
 		rig.AwaitLine(t, srv, "ERROR.*"+key)
 		rig.Stop(t, srv)
 		rig.Must(t, srv.Start()) // otherwise nobody could delete the value
+		awaitFinding(t, srv, key, "[restriction-ignored]")
 		rig.Stop(t, srv)
 		removePrivateFiles(t, srv)
 		if err := srv.Start(); err == nil {

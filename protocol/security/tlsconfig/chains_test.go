@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
+	"errors"
 	"flag"
 	"fmt"
 	"maps"
@@ -54,19 +55,16 @@ func TestChainsAreJudgedAsByJavaAndOpenSSL(t *testing.T) {
 	}
 }
 
-// The last release has accepted such a certificate, so the nodes of a running cluster may have one.
-func TestNodesStillAcceptTheirOwnCertificates(t *testing.T) {
+func TestNodesRefuseTheirOwnCertificateIfJavaWould(t *testing.T) {
 	c := generate(generatedChains["leaf-only-enciphers"])
-	l, err := loadWith(c, c.trusted, Options{Name: "SSL", InterBroker: true})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if waived := l.WaivedRules(); len(waived) != 1 || !strings.Contains(waived[0], "lacks digitalSignature") {
-		t.Errorf("the waived rules are %v", waived)
+	for _, o := range []Options{{Name: "SSL", InterBroker: true}, {Name: "SSL", NodeListeners: []string{"SSL"}}} {
+		if _, err := loadWith(c, c.trusted, o); !errors.Is(err, ErrOwnCertificate) || !strings.Contains(err.Error(), "digitalSignature") {
+			t.Errorf("%+v: %v", o, err)
+		}
 	}
 	forClients := value(loadWith(c, c.trusted, Options{Name: "SSL"}))
 	if forClients.Server().VerifyConnection(tls.ConnectionState{PeerCertificates: c.sent}) == nil {
-		t.Error("a listener that nodes do not use waives the rule too")
+		t.Error("a listener that nodes do not use accepts the certificate of such a client")
 	}
 }
 

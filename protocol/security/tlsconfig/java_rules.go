@@ -17,18 +17,15 @@ var (
 )
 
 // pathRule is a check that Java makes, and crypto/x509 does not. Its path has at least two certificates.
-type pathRule struct {
-	name  string
-	check func(path []*x509.Certificate, usage x509.ExtKeyUsage) error
-}
+type pathRule func(path []*x509.Certificate, usage x509.ExtKeyUsage) error
 
 // javaRules are compared with the verdicts of Java by TestChainsAreJudgedAsByJavaAndOpenSSL.
 var javaRules = []pathRule{
-	{"key usage", checkKeyUsage},
-	{"Netscape certificate type", checkNetscapeType},
-	{"name constraints", func(path []*x509.Certificate, _ x509.ExtKeyUsage) error { return checkAllConstraints(path) }},
-	{"critical extensions", checkCriticalExtensions},
-	{"key id", checkAnchorKeyID},
+	checkKeyUsage,
+	checkNetscapeType,
+	func(path []*x509.Certificate, _ x509.ExtKeyUsage) error { return checkAllConstraints(path) },
+	checkCriticalExtensions,
+	checkAnchorKeyID,
 }
 
 // keepByRules returns the paths that pass all rules, or the reason why none does.
@@ -38,7 +35,7 @@ func keepByRules(paths [][]*x509.Certificate, rules []pathRule, usage x509.ExtKe
 			return nil
 		}
 		for _, rule := range rules {
-			if err := rule.check(path, usage); err != nil {
+			if err := rule(path, usage); err != nil {
 				return err
 			}
 		}
@@ -107,37 +104,23 @@ func checkKeyID(issued, issuer *x509.Certificate) error {
 	return nil
 }
 
-// clientRules returns the rules for the certificates of a listener's clients. Earlier releases had none. So a listener
-// between nodes leaves out those that its own certificate breaks: a cluster that runs today must still connect after
-// an upgrade. The errors describe the rules that are left out.
-func (l *Listener) clientRules(g *generation) (rules []pathRule, waived []error) {
-	rules = slices.Clone(javaRules)
+// ErrOwnCertificate means that the nodes would reject this node as their client, as those of Apache Kafka would.
+var ErrOwnCertificate = errors.New("the nodes would reject this node's certificate")
+
+// checkOwnCertificates applies javaRules to the certificates with which this node connects to the others.
+func (l *Listener) checkOwnCertificates(g *generation) error {
 	if !l.connectsNodes() || g.source.clientAuth == "none" {
-		return rules, nil
+		return nil
 	}
 	for _, own := range g.server.Certificates {
 		chain, _ := parseCertificates(own.Certificate) // they were parsed before
 		paths, err := g.verifyChain(chain, x509.ExtKeyUsageClientAuth)
 		if err != nil {
-			continue
+			continue // selfTest reports it
 		}
-		rules = slices.DeleteFunc(rules, func(rule pathRule) bool {
-			_, err := keepByRules(paths, []pathRule{rule}, x509.ExtKeyUsageClientAuth)
-			if err != nil {
-				waived = append(waived, fmt.Errorf("clients are accepted without a check of the %s, "+
-					"because this node's own certificate fails it: %w; "+
-					"do so for all nodes before one of them restarts", rule.name, err))
-			}
-			return err != nil
-		})
+		if _, err := keepByRules(paths, javaRules, x509.ExtKeyUsageClientAuth); err != nil {
+			return fmt.Errorf("%w: %w", ErrOwnCertificate, err)
+		}
 	}
-	return rules, waived
-}
-
-// WaivedRules returns a line for each of Java's checks that the listener does not apply to its clients.
-func (l *Listener) WaivedRules() (out []string) {
-	for _, err := range l.current.Load().waived {
-		out = append(out, l.describe(err).Error())
-	}
-	return out
+	return nil
 }

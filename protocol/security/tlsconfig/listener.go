@@ -48,15 +48,12 @@ type Options struct {
 // generation is the TLS configuration of a listener. Each change of the configuration creates a new
 // generation.
 type generation struct {
-	source  source
-	server  *tls.Config
-	client  *tls.Config // without the name of the server
-	trust   *x509.CertPool
-	anchors []*x509.Certificate // the content of trust
-	rules   []mappingRule
-	// clientRules apply to the certificates of clients. waived describes the javaRules that are not among them.
-	clientRules []pathRule
-	waived      []error
+	source      source
+	server      *tls.Config
+	client      *tls.Config // without the name of the server
+	trust       *x509.CertPool
+	anchors     []*x509.Certificate // the content of trust
+	rules       []mappingRule
 	revocations *revocations // nil without gregor.ssl.crl.location
 	// warnings describe the parts of the configuration that cannot be used.
 	warnings []error
@@ -184,12 +181,14 @@ func (l *Listener) build(s source) (*generation, error) {
 	g.client.InsecureSkipVerify = true // verifyServer verifies the server
 	g.server.ClientCAs = g.trust       // only tells clients the names of the authorities
 	g.server.VerifyConnection = g.verifyClient
-	g.clientRules, g.waived = l.clientRules(g)
 	switch s.clientAuth {
 	case "required":
 		g.server.ClientAuth = tls.RequireAnyClientCert
 	case "requested":
 		g.server.ClientAuth = tls.RequestClientCert
+	}
+	if err := l.checkOwnCertificates(g); err != nil {
+		return nil, err
 	}
 	return g, nil
 }

@@ -80,9 +80,6 @@ func (l *Listener) changedConfig(s source, v *configs.Values) (*generation, erro
 	if err != nil {
 		return nil, l.describe(err)
 	}
-	if len(now.waived) > 0 { // the other nodes may still have such certificates
-		g.clientRules, g.waived = now.clientRules, now.waived
-	}
 	return g.withRevocations(now.revocations), nil
 }
 

@@ -22,9 +22,6 @@ func (l *Listener) checkRenewal(now, next *generation) error {
 	if next.trustsNobody() && !now.trustsNobody() {
 		return errors.New("the new trust store has no trusted certificate: add one with keytool -importcert")
 	}
-	if len(next.waived) > len(now.waived) {
-		return fmt.Errorf("the new certificate cannot be used: %w", errors.Unwrap(next.waived[0]))
-	}
 	if err := now.checkDates(next, time.Now()); err != nil {
 		return err
 	}

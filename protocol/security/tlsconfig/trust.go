@@ -81,7 +81,7 @@ func (g *generation) verifyClient(s tls.ConnectionState) error {
 	if len(s.PeerCertificates) == 0 { // with ssl.client.auth=required, crypto/tls has already refused this client
 		return nil
 	}
-	if err := g.verifyPeer(s.PeerCertificates, x509.ExtKeyUsageClientAuth, g.clientRules); err != nil {
+	if err := g.verifyPeer(s.PeerCertificates, x509.ExtKeyUsageClientAuth, javaRules); err != nil {
 		return &tls.CertificateVerificationError{UnverifiedCertificates: s.PeerCertificates, Err: err}
 	}
 	return nil

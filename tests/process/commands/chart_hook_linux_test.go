@@ -11,8 +11,8 @@ import (
 )
 
 // checkChartValues runs the check of the Helm chart's hook, with its directories below a temporary one. The installed
-// release has one node.
-func checkChartValues(t *testing.T, installed, wanted, nodes string) (string, error) {
+// release has the same values.
+func checkChartValues(t *testing.T, wanted string) (string, error) {
 	const first = "0 localhost\n"
 	const common = "controller.listener.names=CONTROLLER\ninter.broker.listener.name=INTERNAL\n" +
 		"listener.security.protocol.map=CLIENT:PLAINTEXT,INTERNAL:PLAINTEXT,CONTROLLER:PLAINTEXT\n"
@@ -20,8 +20,8 @@ func checkChartValues(t *testing.T, installed, wanted, nodes string) (string, er
 	shared := common + "log.dirs=" + root + "/data\n"
 	files := map[string]string{
 		"gregor/server.properties": shared + wanted, "gregor/client.properties": "",
-		"gregor/brokers": nodes, "gregor/voters": first, "gregor/possible-voters": first,
-		"gregor-installed/server.properties": shared + installed,
+		"gregor/brokers": first, "gregor/voters": first, "gregor/possible-voters": first,
+		"gregor-installed/server.properties": shared + wanted,
 		"gregor-installed/brokers":           first, "gregor-installed/voters": first,
 	}
 	relocate := strings.NewReplacer("/etc/", root+"/", "/tmp/", root+"/scratch/")
@@ -44,28 +44,17 @@ func checkChartValues(t *testing.T, installed, wanted, nodes string) (string, er
 }
 
 // The hook must refuse exactly the values with which a node would not start.
-func TestChartUpgradeKeepsOnlyInstalledRestrictions(t *testing.T) {
+func TestChartRefusesValuesWithWhichNoNodeStarts(t *testing.T) {
 	t.Parallel()
-	const (
-		policy            = "create.topic.policy.class.name=io.example.A\n"
-		quotas            = "client.quota.callback.class=io.example.B\n"
-		invalid           = "num.partitions=many\n"
-		oneNode, twoNodes = "0 localhost\n", "0 localhost\n1 localhost\n"
-		warning, refusal  = "warning: the present nodes start", "refused: a node cannot start"
-	)
-	for name, test := range map[string]struct{ installed, wanted, nodes, want string }{
-		"none":                {"", "", twoNodes, ""},
-		"removed":             {policy, "", twoNodes, ""},
-		"kept":                {policy + quotas, policy + quotas + "num.partitions=2\n", oneNode, warning},
-		"one is removed":      {policy + quotas, policy, oneNode, warning},
-		"added":               {"", policy, oneNode, refusal},
-		"another is added":    {policy, policy + quotas, oneNode, refusal},
-		"kept for a new node": {quotas, quotas, twoNodes, refusal},
-		"invalid as before":   {policy + invalid, policy + invalid, oneNode, refusal},
+	for values, cause := range map[string]string{
+		"num.partitions=2":                            "",
+		"num.partitions=many":                         "num.partitions",
+		"create.topic.policy.class.name=io.example.A": "io.example.A",
 	} {
-		out, err := checkChartValues(t, test.installed, test.wanted, test.nodes)
-		if (err != nil) != (test.want == refusal) || !strings.Contains(out, test.want) || test.want == "" && out != "" {
-			t.Errorf("%s: %v\n%s", name, err, out)
+		out, err := checkChartValues(t, values+"\n")
+		isRefused := strings.Contains(out, "refused: a node cannot start")
+		if isRefused != (cause != "") || isRefused != (err != nil) || !strings.Contains(out, cause) {
+			t.Errorf("%s: %v\n%s", values, err, out)
 		}
 	}
 }

@@ -14,7 +14,6 @@ hosts() { cut -d' ' -f2 "/etc/gregor/$1"; }
 http_get() { timeout 5 wget -q -Y off -O - "http://$1:9404/$2" 2>/dev/null; }
 
 # configure ID HOST ROLES prints the server.properties of a node.
-# The variable common_keys may name another file to start from.
 configure() {
   local host=$2 roles=$3 listeners=() advertised=() IFS=,
   if [[ $roles == *broker* ]]; then
@@ -30,7 +29,7 @@ configure() {
     advertised+=("CONTROLLER://$host:9093")
     echo controller.quorum.auto.join.enable=true
   fi
-  cat "${common_keys:-/etc/gregor/server.properties}"
+  cat /etc/gregor/server.properties
   echo "node.id=$1"
   echo "process.roles=$roles"
   echo "listeners=${listeners[*]}"

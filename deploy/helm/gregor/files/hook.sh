@@ -14,32 +14,9 @@ if [[ $1 == before ]] && no_broker_exists; then exit 0; fi
 . /etc/gregor/common.sh
 installed=/etc/gregor-installed # the files of the nodes before the change
 
-# check_file FLAG... prints the reasons why a node with an empty volume does not start with the file.
-check_file() { { gregor server /tmp/server.properties --check "$@" >/dev/null; } 2>&1; }
-
-adds_nodes() { grep -qvxFf <(cat $installed/{brokers,voters}) /etc/gregor/{brokers,voters}; }
-
-# A node that an earlier release has run still starts with a restriction that gregor does not enforce. This Job has no
-# volume, so a directory with the file high-watermark stands in for one. The exception ends when a node has started
-# without such restrictions, and a new node never has it. So the installed values must have the same restrictions.
-only_keeps_restrictions() {
-  local errors=$1 directory=/tmp/upgraded
-  shift
-  [[ -f $installed/server.properties ]] && ! adds_nodes || return 1
-  mkdir -p $directory/__cluster_metadata-0
-  : >$directory/__cluster_metadata-0/high-watermark
-  check_file --override metadata.log.dir=$directory >/dev/null || return 1
-  common_keys=$installed/server.properties configure "$@" >/tmp/server.properties
-  ! grep -qvxFf <(check_file) <<<"$errors"
-}
-
 check_node() {
-  local errors
   configure "$@" >/tmp/server.properties
-  ! errors=$(check_file) || return 0
-  echo "$errors" >&2
-  only_keeps_restrictions "$errors" "$@" || fail 'refused: a node cannot start with these values'
-  echo 'warning: the present nodes start with these restrictions, but a node with an empty volume does not' >&2
+  gregor server /tmp/server.properties --check >/dev/null || fail 'refused: a node cannot start with these values'
 }
 
 # Only a certificate that has the outside name of the first broker needs those of the new ones. Otherwise the outside
