@@ -9,7 +9,6 @@ import (
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/logdir"
-	"github.com/gregorbroker/gregor/storage/partlog"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 )
@@ -68,7 +67,7 @@ var incidentLines = [incidentKinds]struct {
 		"removed; they will be copied if another replica is the leader"},
 	segmentsRefilled: {zap.InfoLevel, "Missing records were copied from other replicas"},
 	refillFailed: {zap.ErrorLevel, "Records are missing and cannot be copied, so readers stop before them: stop the broker, and put the files back or delete " +
-		partlog.SegmentListFile + " in the partition's folder to continue without them"},
+		".gregor-segments*.deleted in the partition's folder to continue without them"},
 	recordsLost: {zap.ErrorLevel, "Records are lost, because their files were removed or replaced; the partition " +
 		"continues without them: produce them again from their source, and delete " +
 		logdir.LossFile + " in the log directory"},

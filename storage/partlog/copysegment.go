@@ -280,7 +280,7 @@ func (r *refill) rebuildFrom(s *segment.Segment) error {
 func (o *opening) findRefilled(sealed []listEntry) {
 	l := o.log
 	for _, e := range sealed {
-		if e.size < 0 && l.defects.list.In(e.base, defects.Hole) == nil {
+		if e.isHole && l.defects.list.In(e.base, defects.Hole) == nil {
 			list := l.ensureList()
 			list.refilled = append(list.refilled, e)
 		}
@@ -305,8 +305,8 @@ func (o *opening) finishRefills() error {
 		l.markInUse() // Tick unloads the segments
 		s.ExpectMarkers()
 		r := refill{l: l, base: e.base, partial: l.startsInside(e.base)}
-		hole := defects.Defect{Kind: defects.Hole, Segment: e.base, From: e.base, To: l.nextBase(s), Size: -e.size,
-			Certain: true, Flushed: e.flags&listedFlushed != 0}
+		hole := defects.Defect{Kind: defects.Hole, Segment: e.base, From: e.base, To: l.nextBase(s), Size: e.size,
+			Certain: true, Flushed: e.isFlushed}
 		if err := r.rebuildOrKeep(&hole, s); l.rebuildIsFatal(err) {
 			return err
 		}

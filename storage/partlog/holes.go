@@ -51,7 +51,7 @@ func findMissing(dir *segment.Dir, segs []*segment.Segment, sealed []listEntry, 
 			break
 		}
 		m := defects.Defect{Kind: defects.Hole, Segment: e.base, From: e.base, To: min(e.next, segs[after].Base), Certain: true,
-			Size: max(e.size, -e.size), Flushed: e.flags&listedFlushed != 0}
+			Size: e.size, Flushed: e.isFlushed}
 		if after > 0 {
 			s := segs[after-1]
 			size, err := s.Size()
@@ -63,7 +63,7 @@ func findMissing(dir *segment.Dir, segs []*segment.Segment, sealed []listEntry, 
 			}
 			limit := segs[after].Base
 			own := sort.Search(i, func(j int) bool { return sealed[j].base >= s.Base })
-			if own < i && sealed[own].base == s.Base && sealed[own].size == size {
+			if own < i && sealed[own].base == s.Base && !sealed[own].isHole && sealed[own].size == size {
 				limit = sealed[own].next // the file is as it was sealed
 			}
 			end, err := endOfHeaders(dir, s.Base, limit, size) // the files may be from a replica that has rolled at other offsets
@@ -72,7 +72,7 @@ func findMissing(dir *segment.Dir, segs []*segment.Segment, sealed []listEntry, 
 			}
 			m.From = max(m.From, end)
 			if s.Base == e.base {
-				m.Certain = e.size < 0 || e.flags&listedFlushed != 0
+				m.Certain = e.isHole || e.isFlushed
 			} else if m.From > m.Segment {
 				m.Segment, m.Size = m.From, 1
 			}

@@ -1,7 +1,6 @@
 package partlog
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"testing"
@@ -9,7 +8,6 @@ import (
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/epochs"
 	"github.com/gregorbroker/gregor/storage/segment"
-	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
 // manyEpochs is the history of logOfManyEpochs.
@@ -56,24 +54,6 @@ func TestRebuiltHistoryKeepsTheEpochsOfAHole(t *testing.T) {
 	l = afterStop(t, l, func() { removeEach(t, l, segment.LogSuffix, 8) })
 	l.rebuildEpochs(segment.ErrEpochHistory)
 	wantManyEpochs(t, l, "after the rebuild")
-}
-
-func TestListOfAnEarlierReleaseGetsTheEpochs(t *testing.T) {
-	l := logOfManyEpochs(t)
-	name := l.Dir() + "/" + SegmentListFile
-	l = afterStop(t, l, func() {
-		b, err := vfs.ReadFile(l.dir.FS, name, 1<<20)
-		var old []byte
-		for _, e := range parseList(b).sealed {
-			old = e.appendTo(old)
-		}
-		must(t, errors.Join(err, writeFile(l.dir.FS, name, old, true)))
-	})
-	l = afterStop(t, l, func() {
-		removeEach(t, l, segment.LogSuffix, 8)
-		removeCheckpoint(t, l)
-	})
-	wantManyEpochs(t, l, "after the upgrade")
 }
 
 func TestListedEpochThatContradictsTheBatchesIsIgnored(t *testing.T) {

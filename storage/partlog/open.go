@@ -13,6 +13,7 @@ import (
 	"github.com/gregorbroker/gregor/storage/deletion"
 	"github.com/gregorbroker/gregor/storage/epochs"
 	"github.com/gregorbroker/gregor/storage/partlog/defects"
+	"github.com/gregorbroker/gregor/storage/privatefile"
 	"github.com/gregorbroker/gregor/storage/segment"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
@@ -161,10 +162,13 @@ func (o *opening) loadSegments(names []vfs.Entry) (err error) {
 	l := o.log
 	var list listed
 	expectedEnd := o.RecoveryPoint
-	if hasName(names, SegmentListFile) {
+	if hasName(names, SegmentListFile) || hasName(names, privatefile.SegmentListV1) {
 		if list, err = readList(&l.dir.Dir); err != nil {
 			return err
 		}
+	}
+	if list.isVersion1 {
+		l.ensureList().hasVersion1 = true
 	}
 	if len(list.sealed) == 0 {
 		list.sealed = o.removedStart()
@@ -305,7 +309,8 @@ func (o *opening) sortNames(names []vfs.Entry) (logs []ids.Offset, err error) {
 	for _, e := range names {
 		base, suffix, ok := splitName(e.Name)
 		orphan := ok && suffix != segment.LogSuffix && suffix != segment.SnapshotSuffix && !have[segment.FileName(base, segment.LogSuffix)]
-		isOwn := e.Name == SegmentListFile || e.Name == truncationMark
+		isCurrentV1 := e.Name == privatefile.SegmentListV1 && !hasName(names, SegmentListFile)
+		isOwn := e.Name == SegmentListFile || isCurrentV1 || e.Name == truncationMark
 		if orphan || strings.HasSuffix(e.Name, segment.DeletedSuffix) && !isOwn {
 			why := deletion.Marked
 			if orphan {

@@ -2,12 +2,8 @@ package partlog
 
 import (
 	"cmp"
-	"encoding/binary"
 	"errors"
-	"hash/crc32"
 	"io/fs"
-	"maps"
-	"math"
 	"os"
 	"slices"
 	"sync/atomic"
@@ -25,35 +21,22 @@ import (
 // from one that retention or the cleaner has removed.
 //
 // A segment is added when it is sealed, and synced by the next flush. It leaves the list durably before its file is removed or becomes
-// shorter. So the list may lack segments, but a listed segment must exist. Apache Kafka and older releases do not update the
-// list, but its suffix makes them remove it when they open the log.
+// shorter. So the list may lack segments, but a listed segment must exist.
 //
-//	entry: int64 base offset | int64 base offset of the next segment | int64 bytes, negative if records are missing | uint32 flags | CRC-32
-//
-// A later entry replaces one with the same base offset. The active segment has an entry only for its flags, with 0 as the next offset.
-//
-// If many batches follow the one with a segment's largest timestamp, a second entry follows the segment's entry. It confirms the
-// end of the time index, so that the headers of these batches need not be read after each start. Older releases skip it.
-//
-//	second entry: int64 -1 - base offset | int64 last offset of that batch | int64 bytes | uint32 0 | CRC-32
-//
-// The entry of a sealed segment follows one epoch entry for each leader epoch of its offsets. If the segment is lost
-// together with leader-epoch-checkpoint, nothing else shows where these epochs begin. Older releases read an epoch
-// entry as the second entry of a segment that does not exist.
-//
-//	epoch entry: int64 epochEntryMark | int64 first offset in the segment | int64 leader epoch | uint32 0 | CRC-32
+// The version of the format is part of the name. A server that does not know the name cannot update the list, and removes
+// it for its suffix when it opens the log. So a list is never outdated. segmentlist_format.go has the entries.
 const SegmentListFile = privatefile.SegmentList
 
-const (
-	listEntrySize  = 32
-	epochEntryMark = math.MinInt64
-)
-
+// listEntry describes one segment.
 type listEntry struct {
-	base, next ids.Offset
-	size       int64
-	flags      uint32
-	newest     listedNewest // the second entry; zero if there is none
+	base, next ids.Offset // next is 0 for the active segment
+	size       int64      // in bytes; of a hole, the size that the segment had
+	isHole     bool
+	// isFlushed: no power cut can have shortened the segment. The checkpoint of the recovery point says so up to a minute later.
+	isFlushed bool
+	// aborts is Segment.Aborts. Without it, a removed or shortened transaction index would turn aborts into commits.
+	aborts int32
+	newest listedNewest // zero if there is none
 }
 
 // listedNewest is the result of Segment.DistantMax for a segment of this size.
@@ -62,43 +45,21 @@ type listedNewest struct {
 	size   int64
 }
 
-// The flags of a listEntry.
-const (
-	// listedAborts: the segment has a transaction index. Without this flag, a removed index would mean that all its transactions were committed.
-	listedAborts = 1 << iota
-	// listedFlushed: no power cut can have shortened the segment. The checkpoint of the recovery point says so up to a minute later.
-	listedFlushed
-)
-
-// listedCountShift: the flags from this bit on have Segment.Aborts. An index that has lost whole entries looks valid.
-const listedCountShift = 6
-
 // listed is the contents of SegmentListFile.
 type listed struct {
-	sealed  []listEntry          // ordered by offset
-	aborts  map[ids.Offset]int32 // see Segment.Aborts
-	newest  map[ids.Offset]listedNewest
-	epochs  map[ids.Offset][]epochs.Entry // by the base offset of their segment
-	entries int                           // in the file
-}
-
-func (e listEntry) appendTo(b []byte) []byte {
-	for _, n := range [...]int64{int64(e.base), int64(e.next), e.size} {
-		b = binary.BigEndian.AppendUint64(b, uint64(n))
-	}
-	b = binary.BigEndian.AppendUint32(b, e.flags)
-	b = binary.BigEndian.AppendUint32(b, crc32.ChecksumIEEE(b[len(b)-listEntrySize+4:]))
-	if e.newest.size == 0 {
-		return b
-	}
-	return listEntry{base: -1 - e.base, next: e.newest.offset, size: e.newest.size}.appendTo(b)
+	sealed     []listEntry          // ordered by offset
+	aborts     map[ids.Offset]int32 // see Segment.Aborts
+	newest     map[ids.Offset]listedNewest
+	epochs     map[ids.Offset][]epochs.Entry // by the base offset of their segment
+	entries    int                           // in the file
+	isVersion1 bool
 }
 
 // appendEntry appends the entry of a segment, after its epoch entries. So a power cut cannot leave an entry with only
 // some of its epochs. Callers hold mu.
 func (l *Log) appendEntry(b []byte, e listEntry) []byte {
 	for _, epoch := range epochsIn(l.epochs.Entries(), e.base, e.next) {
-		b = listEntry{base: epochEntryMark, next: epoch.Start, size: int64(epoch.Epoch)}.appendTo(b)
+		b = storedEntry{kind: epochEntry, offset: epoch.Start, number: int64(epoch.Epoch)}.appendTo(b)
 	}
 	return e.appendTo(b)
 }
@@ -114,41 +75,21 @@ func (list *listed) allEpochs() (all []epochs.Entry) {
 // readList returns the valid entries of a directory's list.
 func readList(dir *segment.Dir) (listed, error) {
 	b, err := vfs.ReadFile(dir.FS, dir.Path+"/"+SegmentListFile, 1<<30)
+	if !errors.Is(err, fs.ErrNotExist) {
+		return parseList(b, listEntrySize, parseEntry), err
+	}
+	b, err = vfs.ReadFile(dir.FS, dir.Path+"/"+privatefile.SegmentListV1, 1<<30)
 	if errors.Is(err, fs.ErrNotExist) {
 		return listed{}, nil
 	}
-	return parseList(b), err
+	list := parseList(b, entrySizeV1, parseEntryV1)
+	list.isVersion1 = true
+	return list, err
 }
 
-func parseList(b []byte) listed {
-	list := listed{aborts: map[ids.Offset]int32{}, newest: map[ids.Offset]listedNewest{}, entries: len(b) / listEntrySize}
-	list.epochs = map[ids.Offset][]epochs.Entry{}
-	byBase := map[ids.Offset]listEntry{}
-	var pending []epochs.Entry // of the next segment's entry
-	for ; len(b) >= listEntrySize; b = b[listEntrySize:] {
-		e := listEntry{base: ids.Offset(binary.BigEndian.Uint64(b)), next: ids.Offset(binary.BigEndian.Uint64(b[8:])),
-			size: int64(binary.BigEndian.Uint64(b[16:])), flags: binary.BigEndian.Uint32(b[24:])}
-		if crc32.ChecksumIEEE(b[:listEntrySize-4]) != binary.BigEndian.Uint32(b[listEntrySize-4:]) {
-			continue
-		}
-		if e.base == epochEntryMark {
-			pending = append(pending, epochs.Entry{Epoch: ids.LeaderEpoch(e.size), Start: e.next})
-			continue
-		}
-		if e.base < 0 {
-			list.newest[-1-e.base] = listedNewest{offset: e.next, size: e.size}
-			continue
-		}
-		delete(list.newest, e.base)
-		isForeign := func(epoch epochs.Entry) bool { return epoch.Start < e.base || epoch.Start >= e.next }
-		list.epochs[e.base] = slices.DeleteFunc(pending, isForeign) // the entry of their segment may be damaged
-		pending = nil
-		if list.aborts[e.base] = int32(max(e.flags&listedAborts, e.flags>>listedCountShift)); e.base < e.next {
-			byBase[e.base] = e
-		}
-	}
-	list.sealed = slices.SortedFunc(maps.Values(byBase), func(a, b listEntry) int { return cmp.Compare(a.base, b.base) })
-	return list
+// isListName reports whether a file is a list of any version.
+func isListName(name string) bool {
+	return name == SegmentListFile || name == privatefile.SegmentListV1
 }
 
 // segmentList is the state of SegmentListFile.
@@ -168,6 +109,8 @@ type segmentList struct {
 	written atomic.Int64 // the version in the file
 	newest  int64        // the version of the latest update, which may have failed
 	closed  bool
+	// hasVersion1: the file of version 1 exists. It stays until the list changes, so an upgrade adds no fsync to a start.
+	hasVersion1 bool
 }
 
 // ensureList returns the state of the list, and creates it if necessary. Callers hold mu.
@@ -189,12 +132,7 @@ type listUpdate struct {
 // entryOf returns the entry of the segment with index i, and whether it belongs in the list. Callers hold mu.
 func (l *Log) entryOf(i int) (e listEntry, belongs bool) {
 	s := l.segs[i]
-	if e.base = s.Base; s.Aborts > 0 {
-		e.flags = listedAborts
-	}
-	if s.Aborts > 1 {
-		e.flags |= uint32(s.Aborts) << listedCountShift
-	}
+	e = listEntry{base: s.Base, aborts: max(s.Aborts, 0)}
 	if offset, distant := s.DistantMax(); distant {
 		e.newest = listedNewest{offset: offset, size: sizeOf(s)}
 	}
@@ -208,15 +146,11 @@ func (l *Log) entryOf(i int) (e listEntry, belongs bool) {
 	}
 	size, err := s.Size()
 	if m := l.defects.holeIn(s); m != nil {
-		e = listEntry{base: s.Base, next: m.To, size: -m.Size}
-		if m.Flushed || m.To <= l.recovered {
-			e.flags = listedFlushed
-		}
-		return e, true
+		isFlushed := m.Flushed || m.To <= l.recovered
+		return listEntry{base: s.Base, next: m.To, size: m.Size, isHole: true, isFlushed: isFlushed}, true
 	}
-	if e.next, e.size = l.segs[i+1].Base, size; e.next <= l.recovered {
-		e.flags |= listedFlushed
-	}
+	e.next, e.size = l.segs[i+1].Base, size
+	e.isFlushed = e.next <= l.recovered
 	return e, err == nil && !s.Unlisted
 }
 
@@ -230,7 +164,7 @@ func (l *Log) planList() listUpdate {
 	for i := range l.segs {
 		if e, belongs := l.entryOf(i); belongs {
 			u.data = l.appendEntry(u.data, e)
-			u.hasHole = u.hasHole || e.size < 0
+			u.hasHole = u.hasHole || e.isHole
 		}
 	}
 	return u
@@ -255,7 +189,10 @@ func (u listUpdate) write() error {
 		if u.hasHole {
 			return nil
 		}
-		if err := deletion.Remove(f.dir.FS, name, deletion.NoRecords); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := f.removeVersion1(); err != nil { // first, because it would count again without the newer file
+			return err
+		}
+		if err := f.remove(SegmentListFile); err != nil {
 			return err
 		}
 		if err := f.dir.FS.SyncDir(f.dir.Path); err != nil && !vfs.Unavailable(err) { // the sync after the deletion covers it
@@ -265,6 +202,24 @@ func (u listUpdate) write() error {
 	}
 	f.entries = len(u.data) / listEntrySize
 	f.written.Store(u.version)
+	_ = f.removeVersion1() // readers prefer the new file, and the next update tries again
+	return nil
+}
+
+// removeVersion1 removes the file of version 1, if there is one. Callers hold f.mu.
+func (f *segmentList) removeVersion1() error {
+	if !f.hasVersion1 {
+		return nil
+	}
+	err := f.remove(privatefile.SegmentListV1)
+	f.hasVersion1 = err != nil
+	return err
+}
+
+func (f *segmentList) remove(name string) error {
+	if err := deletion.Remove(f.dir.FS, f.dir.Path+"/"+name, deletion.NoRecords); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
 	return nil
 }
 
@@ -314,7 +269,7 @@ func (l *Log) appendToList(from, to int) {
 		return
 	}
 	defer f.mu.Unlock()
-	if f.closed || f.written.Load() != f.version-1 {
+	if f.closed || f.hasVersion1 || f.written.Load() != f.version-1 {
 		return
 	}
 	file, err := f.dir.FS.OpenFile(f.dir.Path+"/"+SegmentListFile, os.O_RDWR|os.O_CREATE)
@@ -379,7 +334,7 @@ func (o *opening) adoptList(list listed) error {
 		}
 		e, _ := l.entryOf(i)
 		e.newest = listedNewest{} // list.sealed has none
-		if e.flags, was.flags = e.flags&^listedFlushed, was.flags&^listedFlushed; e != was {
+		if e.isFlushed = was.isFlushed; e != was {
 			return l.planList().write()
 		}
 		if !slices.Equal(list.epochs[e.base], epochsIn(l.epochs.Entries(), e.base, e.next)) {

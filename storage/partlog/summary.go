@@ -50,7 +50,7 @@ func Summarize(fsys vfs.FS, dir string, start, clean ids.Offset, c *Config) (Sum
 		switch {
 		case ok && suffix == segment.LogSuffix:
 			bases = append(bases, base)
-		case e.Name == SegmentListFile:
+		case isListName(e.Name):
 			listed = true
 		case strings.HasSuffix(e.Name, segment.DeletedSuffix), strings.HasSuffix(e.Name, segment.CleanedSuffix), strings.HasSuffix(e.Name, segment.SwapSuffix):
 			g.HasWork = true

@@ -17,8 +17,9 @@ const (
 
 // Files of a partition's folder.
 const (
-	SegmentList   = ".gregor-segments.deleted" // the sealed segments; Apache Kafka removes it for its suffix
-	RecentBatches = "recent-batches"           // completes the newest producer snapshot
+	SegmentList   = ".gregor-segments-v2.deleted" // the sealed segments; Apache Kafka removes it for its suffix
+	SegmentListV1 = ".gregor-segments.deleted"    // is read until SegmentList replaces it
+	RecentBatches = "recent-batches"              // completes the newest producer snapshot
 
 	TruncationMark = "unsynced-truncation.deleted" // a truncation is not durable yet; Apache Kafka removes it too
 )
@@ -51,7 +52,7 @@ const (
 // Names has all private files.
 var Names = [...][]string{
 	LogDirectory: {DeletedReplicas, LostRecords, RemoteSegments, RemoteStore, RemoteCompared},
-	Partition:    {SegmentList, RecentBatches, TruncationMark},
+	Partition:    {SegmentList, SegmentListV1, RecentBatches, TruncationMark},
 	MetadataLog:  {HighWatermark, LastCommitted, RestrictionsEnforced},
 	Transient:    {Probe, MetadataProbe},
 }

@@ -184,7 +184,7 @@ func TestReadersStopAtAGapWithoutACopy(t *testing.T) {
 		}
 		must(t, s.Stop(1))
 	}
-	s.remove(1, "orders-0/.gregor-segments.deleted", segment(20))
+	s.remove(1, "orders-0/.gregor-segments-v2.deleted", segment(20))
 	must(t, s.Restart(1))
 	if got := offsets(func(kgo.Fetches) bool { return false }); len(got) != 40 {
 		t.Fatalf("offsets after the operator has accepted the loss: %v", got)
