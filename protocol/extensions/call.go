@@ -14,9 +14,6 @@ type Declaration struct {
 	// Carrier is the request of Kafka that transports the call in the tagged field Tag.
 	Carrier kmsg.Key
 	Tag     uint32
-	// Field is the JSON field that distinguishes the call from others with the same carrier and tag. Only calls of early
-	// releases share a tag.
-	Field string
 	// Needs lists the permissions of which the client needs all.
 	Needs []Permission
 	// IsRelayed means that a controller also answers a client with CLUSTER_ACTION. That client is a broker, which has
@@ -83,8 +80,7 @@ func (c Call[Q, A]) Send(ctx context.Context, transport Transport, request Q) (a
 	return c.layout.readAnswer(resp)
 }
 
-// ReadRequest is for the dispatcher. A malformed call is found, and has an error. No carrier contains two calls that
-// share a tag.
+// ReadRequest is for the dispatcher. A malformed call is found, and has an error.
 func (c Call[Q, A]) ReadRequest(carrier kmsg.Request) (request Q, found bool, err error) {
 	return c.layout.readRequest(carrier)
 }
@@ -105,7 +101,6 @@ func declareUnbound(d Declaration) *Declaration {
 
 func declare[Q, A any](l layout[Q, A], d Declaration) Call[Q, A] {
 	d.Tag = l.tag
-	d.Field = l.field
 	return Call[Q, A]{declareUnbound(d), l}
 }
 

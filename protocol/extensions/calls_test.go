@@ -18,8 +18,28 @@ type sentCall struct {
 	finds   func(kmsg.Request) bool
 }
 
-// send checks that a call has the bytes of released code, and that the receiver reads the same request.
+// send checks that a call has the bytes that the last release expects, and that the receiver reads the same request.
 func send[Q, A any](t *testing.T, call Call[Q, A], request Q, key kmsg.Key, tag uint32, bytes string) sentCall {
+	t.Helper()
+	return sendTags(t, call, request, key, map[uint32]string{tag: bytes})
+}
+
+// sendTwice is send for a call that also travels in a union. The receiver must accept each form alone.
+func sendTwice[Q, A any](t *testing.T, call Call[Q, A], request Q, own uint32, plain, inUnion string) sentCall {
+	t.Helper()
+	unionTags := map[kmsg.Key]uint32{kmsg.DescribeCluster: 1000085, kmsg.ReadShareGroupStateSummary: 1000007}
+	forms := map[uint32]string{own: plain, unionTags[call.Carrier]: inUnion}
+	for tag, bytes := range forms {
+		carrier := call.Carrier.Request()
+		requestTags(carrier).Set(tag, []byte(bytes))
+		if read, found, err := call.ReadRequest(carrier); !found || err != nil || !reflect.DeepEqual(read, request) {
+			t.Errorf("%s in tag %d was read as %+v, %t, %v; want %+v", call.Name, tag, read, found, err, request)
+		}
+	}
+	return sendTags(t, call, request, call.Carrier, forms)
+}
+
+func sendTags[Q, A any](t *testing.T, call Call[Q, A], request Q, key kmsg.Key, want map[uint32]string) sentCall {
 	t.Helper()
 	sent := sentCall{Declaration: call.Declaration, finds: func(carrier kmsg.Request) bool {
 		_, found, _ := call.ReadRequest(carrier)
@@ -30,8 +50,8 @@ func send[Q, A any](t *testing.T, call Call[Q, A], request Q, key kmsg.Key, tag 
 		return nil, errors.New("no answer")
 	}, request)
 	got := contents(requestTags(sent.carrier))
-	if sent.carrier.Key() != key.Int16() || call.Tag != tag || !maps.Equal(got, map[uint32]string{tag: bytes}) {
-		t.Errorf("%s became %#v in %T, want %q in tag %d of %s", call.Name, got, sent.carrier, bytes, tag, key.Name())
+	if sent.carrier.Key() != key.Int16() || want[call.Tag] == "" || !maps.Equal(got, want) {
+		t.Errorf("%s became %#v in %T, want %#v in %s", call.Name, got, sent.carrier, want, key.Name())
 	}
 	if read, _, err := call.ReadRequest(sent.carrier); err != nil || !reflect.DeepEqual(read, request) {
 		t.Errorf("%s was read as %+v, %v; want %+v", call.Name, read, err, request)
@@ -40,22 +60,24 @@ func send[Q, A any](t *testing.T, call Call[Q, A], request Q, key kmsg.Key, tag 
 }
 
 func TestCallsKeepTheirBytesAndAreNeverConfused(t *testing.T) {
-	const cluster, summary = kmsg.DescribeCluster, kmsg.ReadShareGroupStateSummary
 	all := []sentCall{
-		send(t, FindRegistry, None{}, cluster, 1000085, `{}`),
-		send(t, SwitchToRegistry, None{}, cluster, 1000085, `{"registry":true}`),
-		send(t, CheckRegistry, None{}, cluster, 1000085, `{"check":true}`),
-		send(t, CheckPeer, None{}, cluster, 1000085, `{"peer":true}`),
-		send(t, SwitchToListener, ListenerRequest{"A", 2}, cluster, 1000085, `{"listener":"A","node":2}`),
-		send(t, GetReport, ReportRequest{Keys: []string{"k"}}, cluster, 1000085, `{"report":{"keys":["k"]}}`),
-		send(t, GetStatus, StatusRequest{}, cluster, 1000085, `{"status":{}}`),
-		send(t, GetUsage, UsageRequest{Periods: 2}, cluster, 1000085, `{"usage":{"periods":2}}`),
-		send(t, ListLagging, None{}, cluster, 1000022, `{}`),
-		send(t, PauseMember, Pause{Member: Member{"g", "m"}, From: 1}, summary, 1000007,
+		sendTwice(t, FindRegistry, None{}, 1000201, `{}`, `{}`),
+		sendTwice(t, SwitchToRegistry, None{}, 1000202, `{}`, `{"registry":true}`),
+		sendTwice(t, CheckRegistry, None{}, 1000203, `{}`, `{"check":true}`),
+		sendTwice(t, CheckPeer, None{}, 1000204, `{}`, `{"peer":true}`),
+		sendTwice(t, SwitchToListener, ListenerRequest{"A", 2}, 1000205, `{"listener":"A","node":2}`, `{"listener":"A","node":2}`),
+		sendTwice(t, GetReport, ReportRequest{Keys: []string{"k"}}, 1000206, `{"keys":["k"]}`, `{"report":{"keys":["k"]}}`),
+		sendTwice(t, GetStatus, StatusRequest{}, 1000207, `{}`, `{"status":{}}`),
+		sendTwice(t, GetUsage, UsageRequest{Periods: 2}, 1000208, `{"periods":2}`, `{"usage":{"periods":2}}`),
+		send(t, ListLagging, None{}, kmsg.DescribeCluster, 1000022, `{}`),
+		sendTwice(t, PauseMember, Pause{Member: Member{"g", "m"}, From: 1}, 1000209,
+			`{"group":"g","member":"m","from":1,"end":false}`,
 			`{"group":"g","member":"m","from":1,"end":false}`),
-		send(t, ReportProgress, ProgressReport{1, []Progress{{Member: Member{"g", "m"}}}}, summary, 1000007,
+		sendTwice(t, ReportProgress, ProgressReport{1, []Progress{{Member: Member{"g", "m"}}}}, 1000210,
+			`{"from":1,"progress":[{"group":"g","member":"m"}]}`,
 			`{"group":"","member":"","from":1,"end":true,"progress":[{"group":"g","member":"m"}]}`),
-		send(t, ReportWorkers, WorkersReport{1, &Workers{Group: "g"}}, summary, 1000007,
+		sendTwice(t, ReportWorkers, WorkersReport{1, &Workers{Group: "g"}}, 1000211,
+			`{"from":1,"workers":{"group":"g"}}`,
 			`{"group":"","member":"","from":1,"end":true,"workers":{"group":"g"}}`),
 		send(t, ListJobs, JobQuery{"g", "t", 1, 2}, kmsg.DescribeShareGroupOffsets, 1000008,
 			`{"topic":"t","partition":1,"limit":2}`),
@@ -73,6 +95,19 @@ func TestCallsKeepTheirBytesAndAreNeverConfused(t *testing.T) {
 				t.Errorf("%s is confused with %s", call.Name, other.Name)
 			}
 		}
+	}
+}
+
+// The handlers rely on these fields.
+func TestCallWithoutItsRequiredFieldIsMalformed(t *testing.T) {
+	carrier := new(kmsg.ReadShareGroupStateSummaryRequest)
+	carrier.UnknownTags.Set(ReportWorkers.Tag, []byte(`{"from":1}`))
+	carrier.UnknownTags.Set(ReportProgress.Tag, []byte(`{"from":1,"progress":[]}`))
+	if _, found, err := ReportWorkers.ReadRequest(carrier); !found || err == nil {
+		t.Errorf("ReportWorkers: found %t, error %v", found, err)
+	}
+	if _, found, err := ReportProgress.ReadRequest(carrier); !found || err == nil {
+		t.Errorf("ReportProgress: found %t, error %v", found, err)
 	}
 }
 

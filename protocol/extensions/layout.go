@@ -1,17 +1,16 @@
 package extensions
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// layout says where the request and the answer of a call are in its carrier. A new call uses inTags. The other layouts
-// keep the bytes of released calls.
+// layout says where the request and the answer of a call are in its carrier. A new call uses inTags.
 type layout[Q, A any] struct {
 	tag          uint32
-	field        string
 	writeRequest func(kmsg.Request, Q)
 	readRequest  func(kmsg.Request) (_ Q, found bool, _ error)
 	writeAnswer  func(kmsg.Response, A)
@@ -64,18 +63,32 @@ func (l layout[Q, A]) orEmpty() layout[Q, A] {
 	return l
 }
 
-// union is a payload that several calls share.
+// union is a payload that several calls share. The last release knows these calls only in this form.
+//
+// Each such call also has a tag of its own. Senders write both forms, and receivers accept either. So the next release
+// can delete the unions, and use inTags with the same tags for the answers.
 type union interface {
 	// field returns the name of the JSON field that selects the call, or "" for the call that has none.
 	field() string
 }
 
-// inField returns the layout of one of the calls that share the layout `all`.
-func inField[U union, Q, A any](all layout[U, A], field string, wrap func(Q) U, unwrap func(U) Q) layout[Q, A] {
+// inField returns the layout of a call with the tag `own`, which is also a field of the union in the layout `all`.
+func inField[U union, Q, A any](own uint32, all layout[U, A], field string, wrap func(Q) U, unwrap func(U) Q) layout[Q, A] {
+	plain := Tag[Q]{number: own}
 	return layout[Q, A]{
-		tag: all.tag, field: field, writeAnswer: all.writeAnswer, readAnswer: all.readAnswer,
-		writeRequest: func(req kmsg.Request, q Q) { all.writeRequest(req, wrap(q)) },
-		readRequest: func(req kmsg.Request) (q Q, found bool, err error) {
+		tag: own, writeAnswer: all.writeAnswer, readAnswer: all.readAnswer,
+		writeRequest: func(req kmsg.Request, q Q) {
+			plain.Set(requestTags(req), q)
+			all.writeRequest(req, wrap(q))
+		},
+		readRequest: func(req kmsg.Request) (Q, bool, error) {
+			q, found, err := plain.Read(requestTags(req))
+			if found {
+				if err == nil && wrap(q).field() != field {
+					err = errIncomplete
+				}
+				return q, true, err
+			}
 			u, found, err := all.readRequest(req)
 			if !found || u.field() != field {
 				return q, false, nil
@@ -84,6 +97,8 @@ func inField[U union, Q, A any](all layout[U, A], field string, wrap func(Q) U, 
 		},
 	}
 }
+
+var errIncomplete = errors.New("a required field of the call is missing")
 
 // withoutAnswer returns the layout of a call whose response is empty. Its sender cannot tell whether the call was known.
 func withoutAnswer[Q any](request Tag[Q]) layout[Q, None] {

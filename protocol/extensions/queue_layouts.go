@@ -12,8 +12,7 @@ var (
 	goneTag     = Tag[[]string]{number: memberTag.number}
 )
 
-// memberUnion is the payload of PauseMember, ReportProgress and ReportWorkers. A broker that knows only the first call
-// reads the others as the end of a pause without a member, which has no effect.
+// memberUnion is the union of PauseMember, ReportProgress and ReportWorkers.
 type memberUnion struct {
 	Pause
 	Progress []Progress `json:"progress,omitempty"`
@@ -30,7 +29,7 @@ func (u memberUnion) field() string {
 	return ""
 }
 
-var pauseLayout = inField(withOccupiedFlag(), "",
+var pauseLayout = inField(1_000_209, withOccupiedFlag(), "",
 	func(p Pause) memberUnion { return memberUnion{Pause: p} },
 	func(u memberUnion) Pause { return u.Pause },
 ).inGroup(func(p Pause) string { return p.Group })
@@ -48,11 +47,11 @@ func withOccupiedFlag() layout[memberUnion, bool] {
 
 // ProgressReport is the request of ReportProgress. Progress must not be empty.
 type ProgressReport struct {
-	From     ids.NodeID
-	Progress []Progress
+	From     ids.NodeID `json:"from"`
+	Progress []Progress `json:"progress"`
 }
 
-var progressLayout = inField(withoutAnswer(memberTag), "progress",
+var progressLayout = inField(1_000_210, withoutAnswer(memberTag), "progress",
 	func(r ProgressReport) memberUnion {
 		return memberUnion{Pause{From: r.From, End: true}, r.Progress, nil}
 	},
@@ -61,11 +60,11 @@ var progressLayout = inField(withoutAnswer(memberTag), "progress",
 
 // WorkersReport is the request of ReportWorkers.
 type WorkersReport struct {
-	From    ids.NodeID
-	Workers *Workers
+	From    ids.NodeID `json:"from"`
+	Workers *Workers   `json:"workers"`
 }
 
-var workersLayout = inField(inTags(memberTag, goneTag), "workers",
+var workersLayout = inField(1_000_211, inTags(memberTag, goneTag), "workers",
 	func(r WorkersReport) memberUnion { return memberUnion{Pause{From: r.From, End: true}, nil, r.Workers} },
 	func(u memberUnion) WorkersReport { return WorkersReport{u.From, u.Workers} },
 ).inGroup(func(r WorkersReport) string { return r.Workers.Group })

@@ -12,8 +12,7 @@ var (
 	servicesTag = Tag[Services]{number: serviceTag.number}
 )
 
-// serviceUnion is the payload of the released calls in DescribeCluster. A node reads a field that it does not know as
-// FindRegistry, so the sender of a later call must also look at its own part of the answer.
+// serviceUnion is the union of the calls in DescribeCluster. Without a field, it means FindRegistry.
 type serviceUnion struct {
 	ListenerRequest
 	Registry bool           `json:"registry,omitempty"`
@@ -45,28 +44,28 @@ func (u serviceUnion) field() string {
 }
 
 var (
-	findRegistryLayout     = fixedService(serviceUnion{})
-	switchToRegistryLayout = fixedService(serviceUnion{Registry: true})
-	checkRegistryLayout    = fixedService(serviceUnion{Check: true})
-	checkPeerLayout        = fixedService(serviceUnion{Peer: true})
+	findRegistryLayout     = fixedService(1_000_201, serviceUnion{})
+	switchToRegistryLayout = fixedService(1_000_202, serviceUnion{Registry: true})
+	checkRegistryLayout    = fixedService(1_000_203, serviceUnion{Check: true})
+	checkPeerLayout        = fixedService(1_000_204, serviceUnion{Peer: true})
 
-	switchToListenerLayout = inField(allServices(), "listener",
+	switchToListenerLayout = inField(1_000_205, allServices(), "listener",
 		func(q ListenerRequest) serviceUnion { return serviceUnion{ListenerRequest: q} },
 		func(u serviceUnion) ListenerRequest { return u.ListenerRequest })
-	reportLayout = inField(allServices(), "report",
+	reportLayout = inField(1_000_206, allServices(), "report",
 		func(q ReportRequest) serviceUnion { return serviceUnion{Report: &q} },
 		func(u serviceUnion) ReportRequest { return *u.Report })
-	statusLayout = inField(allServices(), "status",
+	statusLayout = inField(1_000_207, allServices(), "status",
 		func(q StatusRequest) serviceUnion { return serviceUnion{Status: &q} },
 		func(u serviceUnion) StatusRequest { return *u.Status })
-	usageLayout = inField(allServices(), "usage",
+	usageLayout = inField(1_000_208, allServices(), "usage",
 		func(q UsageRequest) serviceUnion { return serviceUnion{Usage: &q} },
 		func(u serviceUnion) UsageRequest { return *u.Usage })
 )
 
 // fixedService returns the layout of a call without arguments.
-func fixedService(u serviceUnion) layout[None, Services] {
-	return inField(allServices(), u.field(), func(None) serviceUnion { return u }, func(serviceUnion) None { return None{} })
+func fixedService(own uint32, u serviceUnion) layout[None, Services] {
+	return inField(own, allServices(), u.field(), func(None) serviceUnion { return u }, func(serviceUnion) None { return None{} })
 }
 
 func allServices() layout[serviceUnion, Services] {
@@ -91,7 +90,7 @@ type ListenerRequest struct {
 	Node     ids.NodeID `json:"node,omitempty"` // the id of the receiver
 }
 
-// Services is the answer to the released calls in DescribeCluster.
+// Services is the answer to the calls of serviceUnion.
 type Services struct {
 	// Switched means that the connection has the other protocol after this response.
 	Switched bool `json:"switched,omitempty"`

@@ -71,9 +71,6 @@ func (d declared) number(all map[string]declared) (number string) {
 
 func callRow(d declared, call *extensions.Declaration) string {
 	carrier := call.Carrier.Name() + ", " + strconv.Itoa(int(call.Tag))
-	if call.Field != "" {
-		carrier += " with `" + call.Field + "`"
-	}
 	var needs []string
 	for _, p := range call.Needs {
 		needs = append(needs, fmt.Sprintf("%v on the %s", p.Operation, strings.ToLower(p.Resource.String())))
