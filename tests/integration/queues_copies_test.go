@@ -3,7 +3,6 @@
 package integration
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"strings"
@@ -316,8 +315,8 @@ func TestRedriveSendsNewLettersAtNotedOffsets(t *testing.T) {
 		q.reject("b", 1)
 		q.wantRedriven("", 1, 1)
 		_, _, notes := q.commands.read("dlq.jobs.redriven", 0)
-		if !bytes.Equal(notes[1].Key, notes[0].Key) || notes[1].Value[0] != 0b11 {
-			t.Errorf("an older release reads the bits %b under %q, want both letters under its own key", notes[1].Value[0], notes[1].Key)
+		if len(notes) != 3 || string(notes[1].Key) != "fence workers" {
+			t.Errorf("%d notes, want the stored bitmap, the fence and the receipts", len(notes))
 		}
 		q.answer(kgo.AckAccept, 2)
 		q.run("restore dlq.jobs --replace --execute", 0, ``)

@@ -104,11 +104,10 @@ func (s *sender) commit() error {
 	if s == nil {
 		return nil
 	}
-	bitmaps := s.sent.changedBitmaps()
-	if s.failed != nil || len(bitmaps) == 0 {
+	if s.failed != nil || len(s.sent.changed) == 0 {
 		return s.failed
 	}
-	switch err := s.transact(bitmaps); {
+	switch err := s.transact(); {
 	case errors.Is(err, kerr.ProducerFenced), errors.Is(err, kerr.InvalidProducerEpoch), errors.Is(err, kerr.InvalidTxnState):
 		s.failed = fmt.Errorf("another redrive of this group has started, or a transaction has timed out (%w); repeat the command to send the other letters", err)
 	case err != nil:
@@ -122,9 +121,9 @@ func (s *sender) commit() error {
 	return s.failed
 }
 
-// transact writes the bitmaps first: a fenced run then fails before it has written a record that a
+// transact writes to the topic of notes first: a fenced run then fails before it has written a record that a
 // read_uncommitted group would get. The receipts are last, because they contain the offsets of the records.
-func (s *sender) transact(bitmaps []*kgo.Record) error {
+func (s *sender) transact() error {
 	ctx, cancel := context.WithTimeout(context.Background(), txnTimeout)
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { // the client does not give up a record whose outcome is unknown
@@ -135,7 +134,7 @@ func (s *sender) transact(bitmaps []*kgo.Record) error {
 	if err := s.cl.BeginTransaction(); err != nil {
 		return err
 	}
-	err := s.produce(ctx, bitmaps)
+	err := s.produce(ctx, []*kgo.Record{s.sent.fence()})
 	if err == nil {
 		err = s.produce(ctx, s.records)
 	}

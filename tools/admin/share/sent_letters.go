@@ -28,14 +28,16 @@ const (
 	bitmapBytes  = blockOffsets / 8
 	// receiptsKey begins the keys of receipts, in the place where the key of a bitmap has a topic id.
 	receiptsKey = "receipts"
+	// fenceKey begins the key of the first record of each transaction. Readers ignore that record.
+	fenceKey = "fence"
 	// olderBitsHeader contains those bits of a bitmap that a release without receipts has set. Without the header, these are all.
 	olderBitsHeader = "older-bits"
 )
 
 // sentLetters says which letters of a group were sent. It is stored in a compacted topic with one partition.
 //
-// Each letter gets a receipt, which stays valid when a restore or a mirror gives the topics new ids. It also gets a bit in a
-// bitmap for the id of the dead-letter topic, because older releases read and write only those.
+// Each letter gets a receipt, which stays valid when a restore or a mirror gives the topics new ids. Earlier releases
+// wrote bitmaps for the id of the dead-letter topic, which are still read.
 //
 // The records of bitmaps and of receipts are:
 //
@@ -136,7 +138,10 @@ func (s *sentLetters) apply(r *kgo.Record, letters []logRange) error {
 		if len(r.Headers) > 0 && r.Headers[0].Key == olderBitsHeader {
 			older = r.Headers[0].Value
 		}
-		*s.bitmapOf(id, kind) = bitmap{bytes.Clone(r.Value), bytes.Clone(older), r.Timestamp}
+		if s.bitmaps[id] == nil {
+			s.bitmaps[id] = map[string]*bitmap{}
+		}
+		s.bitmaps[id][kind] = &bitmap{bytes.Clone(r.Value), bytes.Clone(older), r.Timestamp}
 	default:
 		for data := range slices.Chunk(r.Value, receiptBytes) {
 			letter, sent := parseReceipt(data)
@@ -144,17 +149,6 @@ func (s *sentLetters) apply(r *kgo.Record, letters []logRange) error {
 		}
 	}
 	return nil
-}
-
-// bitmapOf adds an empty bitmap if there is none.
-func (s *sentLetters) bitmapOf(id blockID, topicID string) *bitmap {
-	if s.bitmaps[id] == nil {
-		s.bitmaps[id] = map[string]*bitmap{}
-	}
-	if s.bitmaps[id][topicID] == nil {
-		s.bitmaps[id][topicID] = &bitmap{bits: make([]byte, bitmapBytes)}
-	}
-	return s.bitmaps[id][topicID]
 }
 
 func bitOf(l *letter) (id blockID, index int, mask byte) {
@@ -182,8 +176,7 @@ func (s *sentLetters) hasBit(l *letter) bool {
 
 // add notes a letter for the next transaction. The record is nil for a duplicate.
 func (s *sentLetters) add(l *letter, record *kgo.Record, to target) {
-	id, index, mask := bitOf(l)
-	s.bitmapOf(id, s.topicID).bits[index] |= mask
+	id, _, _ := bitOf(l)
 	s.changed[id] = append(s.changed[id], pendingReceipt{l.fingerprint(), to.id, record})
 }
 
@@ -191,14 +184,9 @@ func (s *sentLetters) key(kind string, id blockID) []byte {
 	return fmt.Appendf(nil, "%s %s\n%d %d", kind, s.group, id.partition, id.first)
 }
 
-// changedBitmaps returns the records that store the bits of the added letters.
-func (s *sentLetters) changedBitmaps() (out []*kgo.Record) {
-	for id := range s.changed {
-		b := s.bitmapOf(id, s.topicID)
-		out = append(out, &kgo.Record{Topic: s.topic, Key: s.key(s.topicID, id), Value: bytes.Clone(b.bits),
-			Headers: []kgo.RecordHeader{{Key: olderBitsHeader, Value: b.olderBits}}})
-	}
-	return out
+// fence returns a record without content. Compaction keeps one per group.
+func (s *sentLetters) fence() *kgo.Record {
+	return &kgo.Record{Topic: s.topic, Key: []byte(fenceKey + " " + s.group), Value: []byte{}}
 }
 
 // takeReceipts returns the records that store the receipts of the added letters, whose records must have been produced.
