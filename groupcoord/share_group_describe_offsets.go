@@ -20,7 +20,7 @@ type LogEnd struct {
 	// does not count them.
 	Records int64
 	Counted bool
-	Outlook *extensions.Outlook // nil if the leader is Apache Kafka or an older gregor
+	Outlook *extensions.Outlook // nil if the leader is Apache Kafka
 }
 
 // Lag returns the number of unfinished records of a share group. s.HasLag must be true.

@@ -26,7 +26,7 @@ import (
 // Brokers learn the same from their heartbeats.
 
 const (
-	// greetingTime is the longest wait for greetings, because Apache Kafka and older releases send none. Kubernetes caches names for 30 s.
+	// greetingTime is the longest wait for greetings, because Apache Kafka sends none. Kubernetes caches names for 30 s.
 	greetingTime = 35 * time.Second
 	// maxGreeters bounds the memory for the ids that clients of the controller listener claim.
 	maxGreeters = 10_000

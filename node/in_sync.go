@@ -167,7 +167,7 @@ func (m *membership) runCallBack() {
 	}
 }
 
-// askForCallBack also returns nil if the leader is Apache Kafka or an earlier release, which do not call back.
+// askForCallBack also returns nil if the leader is Apache Kafka, which does not call back.
 func (m *membership) askForCallBack() error {
 	n := m.n
 	img, leader := n.controller.Image(), n.controller.LeaderAddress()

@@ -33,7 +33,7 @@ func (n *Node) Connector(listener string) conn.ConnectFunc {
 		}
 		nc, err := n.relay(ctx, peer, listener)
 		if _, refused := errors.AsType[*conn.SecurityError](err); refused || errors.Is(err, conn.ErrNotSwitched) {
-			return n.o.Dial(ctx, address) // Apache Kafka, an older gregor, or a broker that does not accept this one
+			return n.o.Dial(ctx, address) // Apache Kafka, or a broker that does not accept this one
 		}
 		return nc, err
 	}

@@ -110,7 +110,7 @@ func (t linkTester) testLink(ctx context.Context, l *extensions.Link) {
 		if invalid, ok := errors.AsType[x509.CertificateInvalidError](err); ok && time.Now().After(invalid.Cert.NotAfter) {
 			l.ExpiredAt = invalid.Cert.NotAfter.UnixMilli()
 		}
-	case peer == nil: // Apache Kafka, or an earlier release
+	case peer == nil: // Apache Kafka
 	case l.To != ids.NoNode && peer.Node != l.To:
 		l.Error = fmt.Sprintf("node %d answers there", peer.Node)
 	case peer.Denied != "":

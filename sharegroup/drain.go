@@ -22,7 +22,7 @@ import (
 // return of another one, so the interim leader begins no long job during a restart. After a crash or a longer absence it does, and
 // then keeps the partition while these jobs run.
 //
-// Controllers of Apache Kafka and of older releases move the partitions of a stopping broker only after its whole
+// Controllers of Apache Kafka move the partitions of a stopping broker only after its whole
 // drain.
 
 const (

@@ -113,7 +113,7 @@ func (s *Service) rememberJob(m extensions.Member, job *extensions.LongJob) {
 	next := knownJob{LongJob: *job, lockedAt: now - job.AgeMs, reportedAt: now}
 	last, known := g.jobs[m.ID]
 	isSame := last.is(job)
-	if isSame { // an older gregor or a former leader knows less
+	if isSame { // a former leader knows less
 		next.Origin = cmp.Or(next.Origin, last.Origin)
 		next.ReturnedIn, next.refreshedIn = max(next.ReturnedIn, last.ReturnedIn), last.refreshedIn
 	}

@@ -31,13 +31,9 @@ func newReadShareGroupState(all ShareStates, access *Authorizer) Handle {
 				out.Default()
 				out.Partition = p.Partition
 				g.add()
-				knowsLongForm := sharestate.CheckpointTag.In(&p.UnknownTags)
 				states.Read(k, ids.LeaderEpoch(p.LeaderEpoch), func(s sharestate.State, err *kerr.Error) {
 					if out.ErrorCode, out.ErrorMessage = codeAndMessage(err); err == nil {
 						out.StateEpoch, out.StartOffset, out.StateBatches = s.StateEpoch, int64(s.StartOffset), readBatches(s.Batches)
-						if !knowsLongForm { // the reader would miss the sequence, and its writes would be refused
-							s.Checkpoint.FullEnd = 0
-						}
 						if s.Checkpoint != (sharestate.Checkpoint{}) {
 							sharestate.CheckpointTag.Set(&out.UnknownTags, s.Checkpoint)
 						}

@@ -28,8 +28,7 @@ func newDescribeShareGroupOffsets(p Parts) Handle {
 // addShareStats adds the statistics of the share partitions that this broker leads, if the
 // request has extensions.StatsScopeTag. It leaves out the topics for which visible() is false.
 func addShareStats(r *kmsg.DescribeShareGroupOffsetsRequest, resp *kmsg.DescribeShareGroupOffsetsResponse, readers *sharegroup.Service, visible func(ids.TopicID) bool) {
-	scope, wanted := extensions.StatsScopeTag.Get(&r.UnknownTags)
-	if !wanted {
+	if !extensions.StatsScopeTag.In(&r.UnknownTags) {
 		return
 	}
 	groups := map[string]bool{}
@@ -38,7 +37,7 @@ func addShareStats(r *kmsg.DescribeShareGroupOffsetsRequest, resp *kmsg.Describe
 	}
 	list := []extensions.ShareStats{}
 	readers.Each(func(s extensions.ShareStats) {
-		if groups[s.Group] && (!s.OnlyCounters || scope == extensions.AlsoCounters) && visible(s.TopicID) {
+		if groups[s.Group] && visible(s.TopicID) {
 			list = append(list, s)
 		}
 	})

@@ -53,11 +53,11 @@ type Query struct {
 	Schedule      window.Schedule
 	NowMs         int64 // for the Schedule
 	RetentionMs   int64 `json:",omitempty"` // of the topic, for the Schedule; 0 or less for no limit
-	// Outlook asks for an extensions.Outlook. Older brokers do not set it, and can only read a plain number.
+	// Outlook is always set. Only the last release reads it, and would otherwise leave out Result.Outlook.
 	Outlook bool `json:",omitempty"`
 }
 
-// Result answers a Query. Without an Outlook, its JSON is only the number.
+// Result answers a Query.
 type Result struct {
 	Records int64 // before the high watermark, or extensions.Unknown
 	Outlook *extensions.Outlook
@@ -66,15 +66,7 @@ type Result struct {
 // resultFields is Result without its methods.
 type resultFields Result
 
-// MarshalJSON implements json.Marshaler.
-func (r Result) MarshalJSON() ([]byte, error) {
-	if r.Outlook == nil {
-		return json.Marshal(r.Records)
-	}
-	return json.Marshal(resultFields(r))
-}
-
-// UnmarshalJSON implements json.Unmarshaler.
+// UnmarshalJSON also accepts a plain number, with which the last release answers extensions.Unknown.
 func (r *Result) UnmarshalJSON(text []byte) error {
 	if json.Unmarshal(text, &r.Records) == nil {
 		return nil
@@ -151,10 +143,7 @@ func (c *Counter) countOne(q *Query, steps int) Result {
 	records, next := count(x.spans, unfinished, s.scan)
 	correction, outlook := x.future.examine(q, ranges, unfinished)
 	outlook.First = min(outlook.First, firstRecord(next, unfinished, end))
-	result := Result{Records: max(0, records+correction)}
-	if q.Outlook {
-		result.Outlook = &outlook
-	}
+	result := Result{Records: max(0, records+correction), Outlook: &outlook}
 	x.spans, x.usedAt = next, time.Now()
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -38,5 +38,13 @@ func TestBoundPayloadsKeepTheirBytes(t *testing.T) {
 	keeps(t, QueriesTag, 1000020, `[{"Group":"g","TopicID":[1,0,0,0,0,0,0,0,0,0,0,0,0,0,0,2],"Partition":3,"Ranges":[{"f":4,"t":5}],`+
 		`"Implied":{"Sequence":1,"End":2,"Mark":{"Ms":3,"Offset":4}},"Listed":[{"f":6,"t":7}],"Epoch":8,"ReadCommitted":true,`+
 		`"Schedule":{"DelayMs":9,"ByHeader":true},"NowMs":10}]`)
-	keeps(t, ResultsTag, 1000020, `[1,-1]`)
+	keeps(t, ResultsTag, 1000020, `[{"Records":1,"Outlook":{"first":2,"scheduled":0,"expiring":0}},{"Records":-1,"Outlook":null}]`)
+}
+
+func TestResultOfTheLastReleaseMayBeANumber(t *testing.T) {
+	var tags kmsg.Tags
+	tags.Set(ResultsTag.Number(), []byte(`[-1]`))
+	if got, _ := ResultsTag.Get(&tags); len(got) != 1 || got[0] != (Result{Records: -1}) {
+		t.Errorf("read %+v", got)
+	}
 }

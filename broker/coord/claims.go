@@ -70,7 +70,7 @@ func (c *Claims) Send(r claims.Request, done func(claims.Reply)) {
 }
 
 func ignoresClaims(b *image.Broker) bool {
-	return b != nil && !extensions.Supports(b.Registration(), extensions.QueueTransactions)
+	return b != nil && !extensions.Supports(b.Registration(), extensions.Gregor)
 }
 
 // route returns the partition whose leader receives a request. Its topic is empty if it does not exist.

@@ -82,8 +82,8 @@ func (g shareGroups) settings(group string) sharegroup.Settings {
 	s.MaxAgeMs, s.Schedule = groupInt(own, prop.GregorShareMaxAgeMs), scheduleOf(own)
 	if s.Schedule.ByHeader {
 		g.Image().Cluster.EachBroker(func(b *image.Broker) bool {
-			s.OlderBrokers = !extensions.Supports(b.Registration(), extensions.QueueSchedules)
-			return !s.OlderBrokers
+			s.KafkaBrokers = !extensions.Supports(b.Registration(), extensions.Gregor)
+			return !s.KafkaBrokers
 		})
 	}
 	if s.JobMs = int64(groupInt(own, prop.GregorShareJobTimeoutMs)); s.JobMs > 0 {

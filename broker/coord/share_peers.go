@@ -16,10 +16,10 @@ type sharePeers struct{ *Claims }
 
 func (p sharePeers) Self() (ids.NodeID, int) { return p.Node, max(0, p.Image().Cluster.Brokers()-1) }
 
-// others returns the brokers that know a call.
-func (p sharePeers) others(call *extensions.Declaration) (list []ids.NodeID) {
+// others returns the other active brokers that run gregor.
+func (p sharePeers) others() (list []ids.NodeID) {
 	p.Image().Cluster.EachBroker(func(b *image.Broker) bool {
-		if b.ID != p.Node && !b.Fenced && call.IsKnownTo(b.Registration()) {
+		if b.ID != p.Node && !b.Fenced && extensions.Supports(b.Registration(), extensions.Gregor) {
 			list = append(list, b.ID)
 		}
 		return true
@@ -30,7 +30,7 @@ func (p sharePeers) others(call *extensions.Declaration) (list []ids.NodeID) {
 func (p sharePeers) Pause(r extensions.Pause) bool {
 	var occupied atomic.Bool
 	var asking sync.WaitGroup
-	for _, id := range p.others(extensions.PauseMember.Declaration) {
+	for _, id := range p.others() {
 		asking.Go(func() {
 			isOccupied, _, _ := extensions.PauseMember.Send(context.Background(), p.to(id), r)
 			if isOccupied {
@@ -45,7 +45,7 @@ func (p sharePeers) Pause(r extensions.Pause) bool {
 func (p sharePeers) Report(list []extensions.Progress) (wait func()) {
 	report := extensions.ProgressReport{From: p.Node, Progress: list}
 	var sending sync.WaitGroup
-	for _, id := range p.others(extensions.ReportProgress.Declaration) {
+	for _, id := range p.others() {
 		sending.Go(func() { _, _, _ = extensions.ReportProgress.Send(context.Background(), p.to(id), report) })
 	}
 	return sending.Wait

@@ -68,7 +68,7 @@ func encodeRead(group string, list []*shareOperation) kmsg.Request {
 	for _, o := range list {
 		p := kmsg.NewReadShareGroupStateRequestTopicPartition()
 		p.Partition, p.LeaderEpoch = o.key.Partition, int32(o.state.LeaderEpoch)
-		sharestate.CheckpointTag.Ask(&p.UnknownTags)
+		sharestate.CheckpointTag.Ask(&p.UnknownTags) // the last release would otherwise leave out FullEnd
 		req.Topics = append(req.Topics, kmsg.ReadShareGroupStateRequestTopic{TopicID: o.key.TopicID, Partitions: []kmsg.ReadShareGroupStateRequestTopicPartition{p}})
 	}
 	return req

@@ -38,7 +38,7 @@ func markerRequest(img *image.Image, m runtime.Marker, list []ids.TopicPartition
 func refusesLateCopy(v *conn.Versions, req *kmsg.WriteTxnMarkersRequest) bool {
 	highest, _ := v.Highest(req)
 	namesVersion2 := highest >= 2 && req.Markers[0].TransactionVersion >= 2
-	return namesVersion2 || extensions.Supports(v.Peer, extensions.MarkerFences)
+	return namesVersion2 || extensions.Supports(v.Peer, extensions.GregorPeer)
 }
 
 // request sends one WriteTxnMarkers to the watched broker, and returns the error codes of the partitions.

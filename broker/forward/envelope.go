@@ -105,8 +105,8 @@ func (c *Client) ForwardAs(ctx context.Context, from Origin, req kmsg.Request) (
 var errVersion = errors.New("the controller does not support this version of the request")
 
 // ErrIgnoresGroups means that the controller has refused a principal with groups.
-var ErrIgnoresGroups = errors.New("the active controller is Apache Kafka or an older gregor, and would ignore the ACLs of groups: " +
-	"run this version of gregor on all nodes, or remove gregor.acl.groups.claim")
+var ErrIgnoresGroups = errors.New("the active controller is Apache Kafka, and would ignore the ACLs of groups: " +
+	"run gregor on all nodes, or remove gregor.acl.groups.claim")
 
 func (c *Client) envelope(ctx context.Context, data []byte, from Origin) ([]byte, error) {
 	ctx, cancel := conn.WithSilenceTimeout(ctx, c.o.RequestTimeout)

@@ -170,7 +170,7 @@ func (m *Manager) Epoch() int64 { return m.epoch.Load() }
 func (m *Manager) State() State { return State(m.state.Load()) }
 
 // Reached reports whether all other brokers have connected to this one since it was unfenced. If not, it returns those
-// that the controller has named. Apache Kafka and older controllers name none, so their first answer counts.
+// that the controller has named. Apache Kafka names none, so its first answer counts.
 func (m *Manager) Reached() (reached bool, awaited []ids.NodeID) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -103,8 +103,8 @@ func (s *Store) requireCompaction(ctx context.Context) error {
 	return s.configureTopic(ctx, prop.CleanupPolicy.Name(), "compact")
 }
 
-// isRestoring reports whether the settings are those of a topic that gregor restore fills. Earlier versions close
-// it with max.message.bytes.
+// isRestoring reports whether the settings are those of a topic that gregor restore fills. Beside Apache Kafka,
+// the command closes it with max.message.bytes.
 func isRestoring(own map[string]string) bool {
 	return own[prop.GregorMirrorSource.Name()] == extensions.FromBackup || own[prop.MaxMessageBytes.Name()] == "0"
 }

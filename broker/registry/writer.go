@@ -134,7 +134,7 @@ func (s *Store) append(ctx context.Context, v *view, b batch.View) error {
 	case err == kerr.PolicyViolation: // the leader's metadata differs from this broker's, so the next attempt decides
 		return errors.New("its leader says that it is closed")
 	case err == kerr.InvalidRecord:
-		return subjects.Errorf(subjects.StoreFailed, "Broker %d leads %s, but is Apache Kafka or an older gregor: move that topic to brokers with this release.", v.leader.Leader, ids.SchemasTopic)
+		return subjects.Errorf(subjects.StoreFailed, "Broker %d leads %s, but is Apache Kafka: move that topic to brokers that run gregor.", v.leader.Leader, ids.SchemasTopic)
 	}
 	return subjects.Errorf(subjects.StoreFailed, "Broker %d refuses to write to %s: %v", v.leader.Leader, ids.SchemasTopic, explainDenial(err))
 }

@@ -74,7 +74,7 @@ func (s *mirrorSource) checkCopy(tag *string, c *partlog.Config) error {
 		return s.checkTag(*tag)
 	case source != "":
 		return s.checkTag(extensions.FromBackup)
-	case c.MaxMessageBytes == 0: // earlier versions of gregor restore close a topic in this way
+	case c.MaxMessageBytes == 0: // gregor restore closes a topic in this way beside Apache Kafka
 		return nil
 	}
 	return fmt.Errorf("%w: the topic is open to producers", partlog.ErrInvalidRecord)

@@ -8,7 +8,7 @@ import (
 // After a failed request, KafkaJS takes back the sequence numbers of all its batches, also of those that were stored.
 // It gives the numbers to its next records, and never raises its epoch. Apache Kafka acknowledges these records without
 // storing them, or rejects all further batches. gregor stores them, and the producer's sequence continues after them.
-// Followers do not check sequence numbers, so older releases and Apache Kafka copy such a log.
+// Followers do not check sequence numbers, so Apache Kafka also copies such a log.
 //
 // Two other kinds of batches also have used numbers. A retry must not be stored, because it would duplicate records.
 // A late batch, whose connection the client has abandoned, must not follow newer records or join a later transaction.

@@ -234,7 +234,7 @@ func (st *store) renewMarks() {
 }
 
 // recordOwner notes in the cluster's metadata that a marked store has segments. Brokers that have lost all their disks then still
-// recognize a wrong store. A refusal is no error, because the brokers of earlier releases needed no such permission.
+// recognize a wrong store. A refusal is no error, because brokers need this permission for nothing else.
 func (st *store) recordOwner(ctx context.Context) error {
 	owner, key := st.owner(), prop.GregorRemoteStorageOwner
 	st.mu.Lock()

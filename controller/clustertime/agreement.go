@@ -121,7 +121,7 @@ func (a *agreement) isPeer(id ids.NodeID) bool {
 	return member && id != a.self
 }
 
-// peerHasNoClock notes a node that will never send its clock: Apache Kafka, or an older release.
+// peerHasNoClock notes a node that will never send its clock, because it is Apache Kafka.
 func (a *agreement) peerHasNoClock() { a.ownClockFrom = math.MinInt64 }
 
 // report returns the reading that a follower sends.

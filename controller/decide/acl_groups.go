@@ -48,7 +48,7 @@ func commonClaim(e *Env) (common string, _ *Error) {
 }
 
 func ignoresGroups(id ids.NodeID, claim string) string {
-	return fmt.Sprintf("Node %d ignores the ACLs of groups: start it with this version of gregor and %s=%s, or remove it from the cluster.", id, prop.GregorACLGroupsClaim, claim)
+	return fmt.Sprintf("Node %d ignores the ACLs of groups: start it with gregor and %s=%s, or remove it from the cluster.", id, prop.GregorACLGroupsClaim, claim)
 }
 
 // requireGroups finalizes the feature, unless that is done. If no node has a claim, entries for groups match nobody, as in Kafka.

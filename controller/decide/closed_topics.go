@@ -32,14 +32,14 @@ func checkClosing(e *Env, res image.Resource, s setting) (err *Error) {
 	case e.Image.Configs.MirrorSource(res.Name) != "":
 		return nil
 	}
-	if id := voterWithout(e, extensions.MirrorSources); id != ids.NoNode {
-		return errorf(kerr.InvalidConfig, "%s cannot be set, because controller %d is Apache Kafka or an older gregor "+
-			"and would ignore it: restart it with this version of gregor.", s.name, id)
+	if id := apacheKafkaVoter(e); id != ids.NoNode {
+		return errorf(kerr.InvalidConfig, "%s cannot be set, because controller %d is Apache Kafka "+
+			"and would ignore it: restart it with gregor.", s.name, id)
 	}
 	e.Image.Cluster.EachBroker(func(b *image.Broker) bool {
-		if !extensions.Supports(b.Registration(), extensions.MirrorSources) {
-			err = errorf(kerr.InvalidConfig, "%s cannot be set, because broker %d is Apache Kafka or an older gregor "+
-				"and would ignore it: restart that broker with this version of gregor, or unregister it if it is gone "+
+		if !extensions.Supports(b.Registration(), extensions.Gregor) {
+			err = errorf(kerr.InvalidConfig, "%s cannot be set, because broker %d is Apache Kafka "+
+				"and would ignore it: restart that broker with gregor, or unregister it if it is gone "+
 				"(kafka-cluster.sh unregister).", s.name, b.ID)
 		}
 		return err == nil
@@ -61,7 +61,7 @@ func checkMirrorTag(img *image.Image, topic string, tags *kmsg.Tags) *Error {
 
 // closedTopicsWarning returns a warning if a node registers that would keep closed topics open, and "" otherwise.
 func closedTopicsWarning(all *image.Configs, role string, id ids.NodeID, node extensions.Registration) string {
-	if extensions.Supports(node, extensions.MirrorSources) {
+	if extensions.Supports(node, extensions.Gregor) {
 		return ""
 	}
 	var closed []string
@@ -73,7 +73,7 @@ func closedTopicsWarning(all *image.Configs, role string, id ids.NodeID, node ex
 	if len(closed) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%s %d is Apache Kafka or an older gregor, and ignores %s of %d closed topics, such as %q: "+
-		"producers or a replaced mirror could change them; run this version of gregor on that node",
+	return fmt.Sprintf("%s %d is Apache Kafka, and ignores %s of %d closed topics, such as %q: "+
+		"producers or a replaced mirror could change them; run gregor on that node",
 		role, id, mirrorSourceKey, len(closed), closed[0])
 }

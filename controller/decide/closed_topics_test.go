@@ -32,7 +32,7 @@ func TestTopicsCloseOnlyIfAllNodesObey(t *testing.T) {
 	want("there", "because controller 77")
 
 	old, current := &kmsg.BrokerRegistrationRequest{BrokerID: 9}, &kmsg.BrokerRegistrationRequest{BrokerID: 9}
-	current.Features = []kmsg.BrokerRegistrationRequestFeature{{Name: extensions.MirrorSources.Feature()}}
+	copy(current.IncarnationID[:], extensions.GregorPrefix)
 	if warning := ignoredSettingsWarning(e.Image.Configs, old); warning != "" {
 		t.Errorf("without closed topics: %s", warning)
 	}
@@ -40,12 +40,12 @@ func TestTopicsCloseOnlyIfAllNodesObey(t *testing.T) {
 		ResourceType: topic.Type, ResourceName: topic.Name, Name: mirrorSourceKey, Value: new("there")}}}})
 	want("there promoting", "")
 	if warning := ignoredSettingsWarning(e.Image.Configs, old); !strings.Contains(warning, "Broker 9") {
-		t.Errorf("an older broker: %q", warning)
+		t.Errorf("a broker of Apache Kafka: %q", warning)
 	}
 	if warning := ignoredSettingsWarning(e.Image.Configs, current); warning != "" {
 		t.Errorf("a current broker: %s", warning)
 	}
 	if d, err := RegisterController(e, &kmsg.ControllerRegistrationRequest{ControllerID: 78}); !strings.Contains(d.Warning, "Controller 78") {
-		t.Errorf("an older controller: %q, %v", d.Warning, err)
+		t.Errorf("a controller of Apache Kafka: %q, %v", d.Warning, err)
 	}
 }

@@ -42,7 +42,7 @@ func (e deletedTopics) keepDeleted(d *Decision, t *image.Topic, purge bool) bool
 		x.Leader, kept.PartitionEpoch = p.Leader, max(kept.PartitionEpoch, p.PartitionEpoch+1)
 		for _, id := range p.Replicas {
 			b, inSync := e.Image.Cluster.Broker(id), p.IsEligible(id) || p.HasLeader() && slices.Contains(p.ISR, id)
-			keeps = keeps && (b == nil || extensions.Supports(b.Registration(), extensions.Undelete))
+			keeps = keeps && (b == nil || extensions.Supports(b.Registration(), extensions.Gregor))
 			if inSync {
 				x.InSync = append(x.InSync, id)
 			}
@@ -132,8 +132,8 @@ func (e deletedTopics) checkProtectionSetting(resourceType int8, name string, va
 	if resourceType != image.TopicResource {
 		return errorf(kerr.InvalidConfig, "%s protects only a topic that has it: set it on each topic, or start the controllers with delete.topic.enable=false.", name)
 	}
-	if id := voterWithout(e.Env, extensions.Undelete); id != ids.NoNode {
-		return errorf(kerr.InvalidConfig, "%s cannot be set, because controller %d is Apache Kafka or an older gregor and would ignore it: restart it with this version of gregor.", name, id)
+	if id := apacheKafkaVoter(e.Env); id != ids.NoNode {
+		return errorf(kerr.InvalidConfig, "%s cannot be set, because controller %d is Apache Kafka and would ignore it: restart it with gregor.", name, id)
 	}
 	return nil
 }

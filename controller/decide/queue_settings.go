@@ -18,22 +18,6 @@ import (
 
 func isQueueSetting(name string) bool { return strings.HasPrefix(name, "gregor.share.") }
 
-// mayIgnore reports whether a broker may not know a setting of a group.
-func mayIgnore(broker extensions.Registration, name string) bool {
-	needs := extensions.QueueLimits
-	switch name {
-	case prop.GregorShareOrder.Name(), prop.GregorShareRetryBackoffMs.Name(), prop.GregorShareRetryBackoffMaxMs.Name():
-		needs = extensions.QueueOrder
-	case prop.GregorShareTransactionsEnable.Name():
-		needs = extensions.QueueTransactions
-	case prop.GregorShareDeliverAtEnable.Name(), prop.GregorShareDeliveryDelayMs.Name():
-		needs = extensions.QueueSchedules
-	case prop.GregorShareJobTimeoutMs.Name():
-		needs = extensions.LongJobs
-	}
-	return isQueueSetting(name) && !extensions.Supports(broker, needs)
-}
-
 // checkQueueSetting refuses to set such a key while a broker that ignores it is registered. A fenced broker counts,
 // because it may return at any time.
 func (e *Env) checkQueueSetting(res image.Resource, s setting) (err *Error) {
@@ -41,9 +25,9 @@ func (e *Env) checkQueueSetting(res image.Resource, s setting) (err *Error) {
 		return nil
 	}
 	e.Image.Cluster.EachBroker(func(b *image.Broker) bool {
-		if mayIgnore(b.Registration(), s.name) {
-			err = errorf(kerr.InvalidConfig, "%s cannot be set, because broker %d is Apache Kafka or an older gregor and may ignore it: "+
-				"restart that broker with this version of gregor, or unregister it if it is gone (kafka-cluster.sh unregister)", s.name, b.ID)
+		if !extensions.Supports(b.Registration(), extensions.Gregor) {
+			err = errorf(kerr.InvalidConfig, "%s cannot be set, because broker %d is Apache Kafka and would ignore it: "+
+				"restart that broker with gregor, or unregister it if it is gone (kafka-cluster.sh unregister)", s.name, b.ID)
 		}
 		return err == nil
 	})
@@ -59,10 +43,13 @@ func noteFormerClaimer(d *Decision, res image.Resource, s setting) {
 
 // queueWarning returns a warning if a broker registers that ignores settings of groups, and "" otherwise.
 func queueWarning(all *image.Configs, id ids.NodeID, broker extensions.Registration) string {
+	if extensions.Supports(broker, extensions.Gregor) {
+		return ""
+	}
 	var groups []string
 	all.EachOf(image.GroupResource, func(group string, values map[string]string) {
 		for _, name := range sortedNames(values) {
-			if mayIgnore(broker, name) {
+			if isQueueSetting(name) {
 				groups = append(groups, group)
 				return
 			}
@@ -71,6 +58,6 @@ func queueWarning(all *image.Configs, id ids.NodeID, broker extensions.Registrat
 	if len(groups) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("Broker %d is Apache Kafka or an older gregor, and may ignore the gregor.share.* settings of %d groups, such as %q: "+
-		"their order, delays and exactly-once processing are at risk; run this version of gregor on that broker, or delete the settings", id, len(groups), groups[0])
+	return fmt.Sprintf("Broker %d is Apache Kafka, and ignores the gregor.share.* settings of %d groups, such as %q: "+
+		"their order, delays and exactly-once processing are at risk; run gregor on that broker, or delete the settings", id, len(groups), groups[0])
 }

@@ -56,11 +56,11 @@ func UnregisterController(e *Env, req *kmsg.UnregisterControllerRequest) (Decisi
 	return d, nil
 }
 
-// voterWithout returns another voter that is registered without a capability, or ids.NoNode.
-func voterWithout(e *Env, capability extensions.Capability[extensions.Registration]) ids.NodeID {
+// apacheKafkaVoter returns another voter that is registered as Apache Kafka, or ids.NoNode.
+func apacheKafkaVoter(e *Env) ids.NodeID {
 	for _, id := range e.Voters {
 		c := e.Image.Cluster.Controller(id)
-		if id != e.ID && c != nil && !extensions.Supports(c.Registration(), capability) {
+		if id != e.ID && c != nil && !extensions.Supports(c.Registration(), extensions.Gregor) {
 			return id
 		}
 	}

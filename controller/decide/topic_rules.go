@@ -163,13 +163,13 @@ func checkRuleSetting(e *Env, res image.Resource, s setting) *Error {
 		return nil
 	}
 	key := definition(res.Type, s.name)
-	switch id := voterWithout(e, extensions.TopicRules); {
+	switch id := apacheKafkaVoter(e); {
 	case key == nil:
 		return errorf(kerr.InvalidConfig, "%s is no topic rule: the keys end with name.pattern, min.replicas, max.partitions, settings and exempt.pattern.", s.name)
 	case res.Name != "":
 		return errorf(kerr.InvalidConfig, "%s applies to the whole cluster: set it for all brokers.", s.name)
 	case id != ids.NoNode:
-		return errorf(kerr.InvalidConfig, "%s cannot be set, because controller %d is Apache Kafka or an older gregor and would ignore it: restart it with this version of gregor.", s.name, id)
+		return errorf(kerr.InvalidConfig, "%s cannot be set, because controller %d is Apache Kafka and would ignore it: restart it with gregor.", s.name, id)
 	}
 	if _, err := key.Parse(*s.value); err != nil { // no broker has checked a request that was sent to the controller
 		return errorf(kerr.InvalidConfig, "%v", err)
@@ -183,8 +183,8 @@ func (r *topicRules) exist() bool {
 
 // WarnOfIgnoredRules covers what checkRuleSetting cannot refuse: rules in server.properties, and a voter that comes later.
 func WarnOfIgnoredRules(e *Env) (d Decision, more bool) {
-	if id := voterWithout(e, extensions.TopicRules); id != ids.NoNode && rulesOf(e).exist() {
-		d.Warning = fmt.Sprintf("Controller %d is Apache Kafka or an older gregor, and will ignore gregor.topic.rules.* if it becomes active: restart it with this version of gregor.", id)
+	if id := apacheKafkaVoter(e); id != ids.NoNode && rulesOf(e).exist() {
+		d.Warning = fmt.Sprintf("Controller %d is Apache Kafka, and will ignore gregor.topic.rules.* if it becomes active: restart it with gregor.", id)
 	}
 	return d, false
 }

@@ -10,7 +10,7 @@ import (
 )
 
 func TestTopicRulesBesideOtherControllers(t *testing.T) {
-	for prefix, ignores := range map[string]bool{"Apache Kafka": true, extensions.UndeletePrefix: true, extensions.SchedulePrefix: false} {
+	for prefix, ignores := range map[string]bool{"Apache Kafka": true, extensions.GregorPrefix: false} {
 		for name, value := range map[string]string{"name.pattern": "a", "min.replicas": "2", "max.partitions": "9", "settings": "retention.ms=1.."} {
 			e, voter, rule := kafkaLike(t), &records.RegisterControllerRecord{ControllerID: 77}, setting{name: "gregor.topic.rules." + name, value: &value}
 			copy(voter.IncarnationID[:], prefix)

@@ -136,7 +136,7 @@ func (c *change) wouldGuess(candidates []ids.NodeID) bool {
 func (c *change) neverReports(id ids.NodeID) bool {
 	b := c.env.Image.Cluster.Broker(id)
 	_, reported := c.logEnd(id)
-	return b != nil && !reported && !extensions.Supports(b.Registration(), extensions.LogEnds)
+	return b != nil && !reported && !extensions.Supports(b.Registration(), extensions.Gregor)
 }
 
 // waitedFor reports whether the last leader has been back for so long that the election goes on without

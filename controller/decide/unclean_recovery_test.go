@@ -90,7 +90,7 @@ func (c crashedCluster) register(id int32, change func(*kmsg.BrokerRegistrationR
 	req := registrationOf(id, 0)
 	req.IncarnationID[14], req.IncarnationID[15] = byte(id), byte(c.NextOffset)
 	if !c.kafka[id] {
-		copy(req.IncarnationID[:], extensions.QueuePrefix)
+		copy(req.IncarnationID[:], extensions.GregorPrefix)
 	}
 	change(req)
 	d, err := RegisterBroker(c.Env, req)

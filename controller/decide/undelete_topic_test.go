@@ -30,7 +30,7 @@ func TestUndeleteInAMixedCluster(t *testing.T) {
 	if d, _ := DeleteTopics(e, remove); KeepsDeletedTopic(d.Records) {
 		t.Error("a topic on Apache Kafka's brokers is kept")
 	}
-	restartAs(t, e, extensions.UndeletePrefix, brokers...)
+	restartAs(t, e, extensions.GregorPrefix, brokers...)
 	d, _ := DeleteTopics(e, remove)
 	e.apply(t, d)
 	kept, req := e.Image.Deleted(id), &kmsg.CreateTopicsRequest{Topics: []kmsg.CreateTopicsRequestTopic{{Topic: "t"}}}
@@ -46,9 +46,9 @@ func TestUndeleteInAMixedCluster(t *testing.T) {
 	}
 	restartAs(t, e, "apache", brokers[1])
 	undelete(kerr.PolicyViolation)
-	restartAs(t, e, extensions.UndeletePrefix, brokers[1])
+	restartAs(t, e, extensions.GregorPrefix, brokers[1])
 	e.Voters = append(e.Voters, 77)
-	for _, voter := range []string{"apache", extensions.UndeletePrefix} {
+	for _, voter := range []string{"apache", extensions.GregorPrefix} {
 		c := image.Controller{ID: 77}
 		copy(c.Incarnation[:], voter)
 		e.apply(t, Decision{Records: []records.Versioned{{Record: c.Record()}}})
@@ -81,7 +81,7 @@ func TestUndeleteInAMixedCluster(t *testing.T) {
 func TestOldestOfTooManyDeletedTopicsArePurged(t *testing.T) {
 	e, id := threeBrokers(t, false)
 	x := *e.Image.Topics.ByID(id)
-	restartAs(t, e, extensions.UndeletePrefix, x.Partitions[0].Replicas...)
+	restartAs(t, e, extensions.GregorPrefix, x.Partitions[0].Replicas...)
 	var d Decision
 	for i := range maxDeletedTopics + 1 {
 		e.Wall++
@@ -100,7 +100,7 @@ func TestUndeleteOfTheLargestTopic(t *testing.T) {
 	e, id := threeBrokers(t, false)
 	x := *e.Image.Topics.ByID(id)
 	brokers := x.Partitions[0].Replicas
-	restartAs(t, e, extensions.UndeletePrefix, brokers...)
+	restartAs(t, e, extensions.GregorPrefix, brokers...)
 	x.ID, x.Partitions = ids.TopicID{9}, slices.Repeat(x.Partitions, maxReturningPartitions+1)
 	var d Decision
 	if e.deleted().keepDeleted(&d, &x, false) {
@@ -125,7 +125,7 @@ func TestUndeleteOfTheLargestTopic(t *testing.T) {
 
 func TestPurgeOfATopicThatOnlyOtherNodesDescribe(t *testing.T) {
 	other, id := threeBrokers(t, false)
-	restartAs(t, other, extensions.UndeletePrefix, 1, 2, 3)
+	restartAs(t, other, extensions.GregorPrefix, 1, 2, 3)
 	req := &kmsg.DeleteTopicsRequest{Topics: []kmsg.DeleteTopicsRequestTopic{{TopicID: id}}}
 	d, _ := DeleteTopics(other, req)
 	other.apply(t, d)

@@ -56,7 +56,7 @@ func (c *Cluster) allHaveConnected(m *member) bool {
 }
 
 // awaits reports whether another broker has yet to connect to m since m was unfenced. An impaired broker may never do
-// that, and Apache Kafka and older releases do not try.
+// that, and Apache Kafka does not try.
 func (m *member) awaits(o *member) bool {
 	if o == m || !o.active || o.state == impaired {
 		return false

@@ -12,8 +12,10 @@ func GroupsFeature(claim string) string { return extensions.ACLGroups(claim).Fea
 
 // RegisteredFeatures returns the features in the registration of a node with this value of gregor.acl.groups.claim.
 func RegisteredFeatures(claim string) []VersionRange {
-	features := append(SupportedFeatures(),
-		VersionRange{extensions.LongJobs.Feature(), 0, 1}, VersionRange{extensions.MirrorSources.Feature(), 0, 1})
+	features := SupportedFeatures()
+	for _, name := range extensions.Features {
+		features = append(features, VersionRange{name, 0, 1})
+	}
 	if claim == "" {
 		return features
 	}

@@ -146,7 +146,7 @@ func ReturnEpoch(partitions []*Partition) (epoch ids.LeaderEpoch) {
 func (c *Cluster) WithoutUndelete() ids.NodeID {
 	id := ids.NoNode
 	c.EachBroker(func(b *Broker) bool {
-		if !extensions.Supports(b.Registration(), extensions.Undelete) {
+		if !extensions.Supports(b.Registration(), extensions.Gregor) {
 			id = b.ID
 		}
 		return id == ids.NoNode

@@ -8,7 +8,7 @@ import (
 )
 
 // A probe is a fetch of one batch that this node has already. It shows whether a leader has this node's history if the
-// messages do not: the leader is Apache Kafka or an earlier gregor, or one of their snapshots has replaced the first batch of an epoch.
+// messages do not: the leader is Apache Kafka, or one of its snapshots has replaced the first batch of an epoch.
 // A probe has a consumer's replica id, so it acknowledges nothing.
 
 // Match is the result of comparing a fetched batch with the batch that the log has at its offset.

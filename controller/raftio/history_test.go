@@ -143,7 +143,7 @@ func meetOtherHistory(t *testing.T, other otherHistory, does string) {
 
 // TestBrokerFollowsWithoutHistories lets a broker miss records, elections and snapshots of a leader that names no history.
 //
-// Apache Kafka and earlier releases send no history. A conflict with them goes unnoticed in these cases:
+// Apache Kafka sends no history. A conflict with it goes unnoticed in these cases:
 //   - The other log is already longer and has fitting epochs, or arrives as a later snapshot.
 //   - Their snapshot has replaced the first batch of an epoch. Until the next election, only that epoch's number is
 //     compared.

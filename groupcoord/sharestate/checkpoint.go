@@ -28,15 +28,14 @@ type Checkpoint struct {
 	// End is the offset before which only whole milliseconds and RFC 3339 count as times.
 	End  ids.Offset
 	Mark Due
-	// FullEnd is 0 or after End. For the records in [End, FullEnd), all spellings count. Older versions of gregor lack this
-	// field. The checkpoint is also true without it, but then does not say that these records are finished.
+	// FullEnd is 0 or after End. For the records in [End, FullEnd), all spellings count.
 	FullEnd ids.Offset `json:",omitempty"`
 }
 
 // Limit returns the offset after the records that the checkpoint describes.
 func (c Checkpoint) Limit() ids.Offset { return max(c.End, c.FullEnd) }
 
-// The sizes of an encoded Checkpoint in bytes. Older versions of gregor ignore the long form.
+// The sizes of an encoded Checkpoint in bytes. Only the long form has FullEnd.
 const (
 	shortCheckpoint = 4 * 8
 	longCheckpoint  = 5 * 8

@@ -59,7 +59,7 @@ func (p *plan) printPlan(out io.Writer) {
 	fmt.Fprintf(out, "  Epochs continue at %d, the metadata log at offset %d, and producer ids at %d.\n", p.next.epoch, p.next.offset, p.next.producerID)
 	brokers, foreign := p.brokers()
 	list("Each partition waits for all its replicas, and then elects the longest log. Start or unregister each broker", brokers)
-	list("Apache Kafka cannot compare logs, so --execute needs --brokers-upgraded, and this version of gregor on these brokers", foreign)
+	list("Apache Kafka cannot compare logs, so --execute needs --brokers-upgraded, and gregor on these brokers", foreign)
 	list("These moves end, and keep both the old and the new replicas", p.moving)
 	list("These topics get unclean.leader.election.enable=false; undo that when they have leaders", p.unclean)
 	list("These topics adopt replicas; new topics keep all records until you set their retention", p.adopted)
@@ -72,7 +72,7 @@ func (p *plan) printPlan(out io.Writer) {
 	list("These topics cannot be adopted, because their topic ids differ or are missing", p.ambiguous)
 }
 
-// brokers returns the ids of all brokers, and of those that last ran Apache Kafka or an earlier gregor and have logs to compare.
+// brokers returns the ids of all brokers, and of those that last ran Apache Kafka and have logs to compare.
 func (p *plan) brokers() (all, foreign []string) {
 	compares := map[ids.NodeID]bool{}
 	p.image.Topics.Each(func(t *image.Topic) bool {
@@ -87,7 +87,7 @@ func (p *plan) brokers() (all, foreign []string) {
 		id := strconv.Itoa(int(b.ID))
 		all = append(all, id)
 		hasRun := b.Incarnation != ids.UUID{}
-		if compares[b.ID] && hasRun && !extensions.Supports(b.Registration(), extensions.LogEnds) {
+		if compares[b.ID] && hasRun && !extensions.Supports(b.Registration(), extensions.Gregor) {
 			foreign = append(foreign, id)
 		}
 		return true

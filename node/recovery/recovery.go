@@ -45,7 +45,7 @@ type Options struct {
 	From []string
 	// Adopt are log directories of brokers. Their partitions are added to the metadata if it lacks them.
 	Adopt []string
-	// BrokersUpgraded says that the brokers which last ran Apache Kafka or an earlier gregor will start with this version, or not at all.
+	// BrokersUpgraded says that the brokers which last ran Apache Kafka will start with gregor, or not at all.
 	BrokersUpgraded bool
 	// Ask asks each of the controllers once for its view of the quorum.
 	Ask     func(clusterID string, addresses []string) ([]format.QuorumView, error)
@@ -111,8 +111,8 @@ func Run(o Options, out io.Writer) error {
 		return fmt.Errorf("the controller at %s still answers, so nothing was changed: if the quorum is really lost, stop all its controllers first", p.views[i].Address)
 	}
 	if _, foreign := p.brokers(); len(foreign) > 0 && !o.BrokersUpgraded {
-		return fmt.Errorf("nothing was changed, because these brokers last ran Apache Kafka or an earlier gregor: %s. They cannot compare logs, so their replicated "+
-			"partitions would get no leader: install this version of gregor on those that are left, and add --brokers-upgraded", strings.Join(foreign, ", "))
+		return fmt.Errorf("nothing was changed, because these brokers last ran Apache Kafka: %s. They cannot compare logs, so their replicated "+
+			"partitions would get no leader: install gregor on those that are left, and add --brokers-upgraded", strings.Join(foreign, ", "))
 	}
 	kept, err := p.install(formatted)
 	if err != nil {

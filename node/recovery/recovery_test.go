@@ -213,7 +213,7 @@ func TestRecoveryIsRefusedForBrokersThatCannotCompareLogs(t *testing.T) {
 	o := options(t)
 	putNode(t, o.FS, "/own", "c", 1, logOf(t, 1, 1, &records.RegisterBrokerRecord{BrokerID: 2, IncarnationID: ids.UUID{4}},
 		&records.RegisterBrokerRecord{BrokerID: 3, IncarnationID: ids.UUID{5}})) // broker 3 has no replica
-	if err := Run(o, io.Discard); !strings.Contains(fmt.Sprint(err), "Apache Kafka or an earlier gregor: 2. ") || ownCopy(o).Voters.Len() != 0 {
+	if err := Run(o, io.Discard); !strings.Contains(fmt.Sprint(err), "Apache Kafka: 2. ") || ownCopy(o).Voters.Len() != 0 {
 		t.Fatal(err)
 	}
 	o.BrokersUpgraded = true

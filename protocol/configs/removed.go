@@ -2,7 +2,7 @@ package configs
 
 import "strings"
 
-// removed contains the broker keys of earlier releases that Kafka 4 does not have. The text of each
+// removed contains the broker keys of Kafka 3 that Kafka 4 does not have. The text of each
 // key says what to use instead.
 var removed = map[string]string{
 	"advertised.host.name":                    "use advertised.listeners",
@@ -25,7 +25,7 @@ var removed = map[string]string{
 	"unstable.metadata.versions.enable":       "use unstable.feature.versions.enable",
 }
 
-// Removed reports whether a broker key of earlier releases has no effect in Kafka 4, and returns what to
+// Removed reports whether a broker key of Kafka 3 has no effect in Kafka 4, and returns what to
 // use instead.
 func Removed(name string) (instead string, ok bool) {
 	switch {

@@ -22,7 +22,7 @@ import (
 // Timeouts are the times that gregor.failure.timeout.ms shortens. A property that is set keeps its value.
 //
 // A broker asks for its shorter session when it registers, so nodes with different settings agree on its lease. Apache
-// Kafka and older controllers give every broker the default.
+// Kafka gives every broker the default.
 type Timeouts struct {
 	Heartbeat    time.Duration // broker.heartbeat.interval.ms
 	Session      time.Duration // broker.session.timeout.ms for this node's broker. A controller has one for each broker

@@ -38,7 +38,7 @@ const (
 // Its users let an answer be overdue for these times, in addition to answerTime and sendTime:
 //   - Fetch of a follower or of a repair: half a session, or replica.socket.timeout.ms if that is set.
 //   - Markers, additions to transactions and share states: half a session, or request.timeout.ms if that is set. Apache
-//     Kafka and older releases do not recognize late copies, so a marker waits 30 s for them.
+//     Kafka does not recognize late copies, so a marker waits 30 s for it.
 //   - Heartbeats, ISR changes, producer ids and checks of readiness: 0.4 sessions.
 //   - The quorum's requests: a third of its fetch timeout, or controller.quorum.request.timeout.ms if that is set.
 //

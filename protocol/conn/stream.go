@@ -55,7 +55,7 @@ type streamFrame struct {
 
 // MayStream reports whether the peer knows streams of Fetch responses, and no login is due, which only Do performs.
 func (x *Exchange) MayStream() bool {
-	return x.versions != nil && extensions.Supports(x.versions.Peer, extensions.FetchStreams) && !sessionOf(x.nc).isDue()
+	return x.versions != nil && extensions.Supports(x.versions.Peer, extensions.GregorPeer) && !sessionOf(x.nc).isDue()
 }
 
 // ResponseTime returns the time from a request to the first byte of the response that was returned last.

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Versions describes what another node supports. That node may be an older gregor or Apache Kafka. Versions is immutable.
+// Versions describes what another node supports. That node may be Apache Kafka. Versions is immutable.
 type Versions struct {
 	Features []kmsg.ApiVersionsResponseSupportedFeature
 	Peer     extensions.Peer
@@ -22,7 +22,7 @@ type Versions struct {
 func askVersions(ctx context.Context, do func(context.Context, kmsg.Request) (kmsg.Response, error)) (*Versions, error) {
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.ClientSoftwareName, req.ClientSoftwareVersion = "gregor", "1"
-	extensions.Ask(req, extensions.MarkerFences, extensions.LateCopies, extensions.FetchStreams)
+	extensions.Ask(req, extensions.GregorPeer)
 	var err error
 	for _, version := range []int16{4, 3, 0} {
 		req.Version = version

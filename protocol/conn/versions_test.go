@@ -42,7 +42,7 @@ func TestVersionsAreNegotiated(t *testing.T) {
 	var received int16
 	c, err := DialNode(t.Context(), func(context.Context) (net.Conn, error) { return olderNode(t, 4, &received), nil }, "test")
 	x, exchangeErr := NewNodeExchange(t.Context(), olderNode(t, 3, &received), "test")
-	if err != nil || exchangeErr != nil || extensions.Supports(c.Versions().Peer, extensions.MarkerFences) {
+	if err != nil || exchangeErr != nil || extensions.Supports(c.Versions().Peer, extensions.GregorPeer) {
 		t.Fatal(err, exchangeErr)
 	}
 	offsets := func(timestamp int64) kmsg.Request {

@@ -42,7 +42,7 @@ func answerTime(req kmsg.Request, peer *Versions) time.Duration {
 	case *kmsg.SASLHandshakeRequest, *kmsg.SASLAuthenticateRequest:
 		return searchTime
 	case *kmsg.WriteTxnMarkersRequest, *kmsg.AddPartitionsToTxnRequest, *kmsg.ReadShareGroupStateRequest, *kmsg.WriteShareGroupStateRequest:
-		if peer != nil && extensions.Supports(peer.Peer, extensions.LateCopies) {
+		if peer != nil && extensions.Supports(peer.Peer, extensions.GregorPeer) {
 			return 0
 		}
 	}

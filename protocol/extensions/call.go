@@ -23,14 +23,9 @@ type Declaration struct {
 	IsExempt bool
 	// Timeout limits Send. It is 0 if the senders need different limits.
 	Timeout time.Duration
-	// Without says what happens if the receiver is Apache Kafka, or a release of gregor that does not know the call.
+	// Without says what happens if the receiver is Apache Kafka.
 	Without string
-
-	capability sign // is zero if only the missing answer reveals such a receiver
 }
-
-// IsKnownTo reports whether a node announces the call's capability. The call must have one.
-func (d *Declaration) IsKnownTo(node Node) bool { return node.announces(d.capability) }
 
 // Permission is an operation on the cluster, or on the group or topic that the call's request names (see Scoped).
 type Permission struct {

@@ -57,13 +57,13 @@ var (
 	// FindRegistry asks a broker whether it serves a schema registry.
 	FindRegistry = declare(findRegistryLayout, Declaration{
 		Name: "find-registry", Carrier: kmsg.DescribeCluster,
-		Without: "the sender uses DescribeConfigs",
+		Without: "the broker serves no registry",
 	})
 	// SwitchToRegistry turns the connection into an HTTP connection to the registry. The registry checks the
 	// permissions of the connection's principal.
 	SwitchToRegistry = declare(switchToRegistryLayout, Declaration{
 		Name: "switch-to-registry", Carrier: kmsg.DescribeCluster,
-		Without: "the sender connects to the registry's port",
+		Without: "it is not sent, because FindRegistry has no answer",
 	})
 	// CheckRegistry asks a broker for the health of its copy of the registry.
 	CheckRegistry = declare(checkRegistryLayout, Declaration{
@@ -84,8 +84,7 @@ var (
 	// on the topics.
 	AppendRestored = declare(inPartitions(RestoredBatchesTag, Flag(MirrorTag.number)), Declaration{
 		Name: "append-restored", Carrier: kmsg.Produce, Needs: onCluster(alter, clusterAction),
-		capability: RestoredBatches.sign,
-		Without:    "the partition is refused, because it has no records",
+		Without: "the partition is refused, because it has no records",
 	})
 	// FindRecordTimes asks a leader for the timestamp of the first record at or after each position. Each is in ms, or
 	// is NoRecord or Unknown.
@@ -96,14 +95,12 @@ var (
 	// DescribeDeleted asks a broker for the deleted topics, and for its logs of the topic with an id other than zero.
 	DescribeDeleted = declare(describeDeletedLayout, Declaration{
 		Name: "describe-deleted", Carrier: kmsg.DescribeLogDirs, Needs: onCluster(describe),
-		capability: Undelete.sign,
-		Without:    "the broker keeps no deleted topics",
+		Without: "the broker keeps no deleted topics",
 	})
 	// EndDeletedTransaction ends a transaction in the log of a deleted topic. The answer is the text of an error, or empty.
 	EndDeletedTransaction = declare(inTags(deletedMarkerTag, markerErrorTag).orEmpty(), Declaration{
 		Name: "end-deleted-transaction", Carrier: kmsg.AlterReplicaLogDirs, Needs: onCluster(alter),
-		capability: Undelete.sign,
-		Without:    "the topic cannot return",
+		Without: "the topic cannot return",
 	})
 )
 
@@ -129,21 +126,21 @@ var (
 	// Claim holds, commits, aborts or lists the records that transactions acknowledge. Package claims binds it.
 	Claim = declareUnbound(Declaration{
 		Name: "claim", Carrier: kmsg.ReadShareGroupStateSummary, Needs: onCluster(clusterAction), IsExempt: true,
-		Tag: uint32(ClaimsTag), capability: QueueTransactions.sign,
+		Tag:     uint32(ClaimsTag),
 		Without: "the controller refuses gregor.share.transactions.enable",
 	})
 	// PauseMember asks a broker to give a member no records while the member gets a job alone. The answer says whether
 	// the member is occupied on that broker.
 	PauseMember = declare(pauseLayout, Declaration{
 		Name: "pause-member", Carrier: kmsg.ReadShareGroupStateSummary, Needs: onCluster(clusterAction), IsExempt: true,
-		Timeout: memberTimeout, capability: QueuePauses.sign,
+		Timeout: memberTimeout,
 		Without: "the member counts as free",
 	})
 	// ReportProgress tells a broker which members have got or answered records, which have long jobs, and when the locks
 	// of a former leader end.
 	ReportProgress = declare(progressLayout, Declaration{
 		Name: "report-progress", Carrier: kmsg.ReadShareGroupStateSummary, Needs: onCluster(clusterAction), IsExempt: true,
-		Timeout: memberTimeout, capability: QueuePauses.sign,
+		Timeout: memberTimeout,
 		Without: "it has no effect",
 	})
 	// ReportWorkers tells a group's coordinator which members are busy or idle. The answer lists the busy members that

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net/netip"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -50,7 +51,7 @@ var payloads = []payload{
 	pin(RebalancesTag, 1000001, []Rebalance{{From: 1, To: 2, Reason: "r", Began: 3, Ended: 4, WaitingFor: []string{"m"}}},
 		`[{"from":1,"to":2,"reason":"r","began":3,"ended":4,"waitingFor":["m"]}]`),
 	pin(StatsScopeTag, 1000002, "", ""),
-	pin(StatsScopeTag, 1000002, AlsoCounters, "counters"),
+	pin(StatsScopeTag, 1000002, "counters", "counters"),
 	pin(ShareStatsTag, 1000002,
 		[]ShareStats{{Group: "g", TopicID: id, Partition: 1, Start: 2, End: 3, Available: 4, Acquired: 5, Acknowledged: 6, Archived: 7,
 			Claimed: 8, Delayed: 9, Blocked: 10, OldestLockMs: 11, Redeliveries: 12, DeadLetters: 13, LostDeadLetters: 14,
@@ -272,58 +273,42 @@ func FuzzPayloads(f *testing.F) {
 	})
 }
 
-func TestReleasesAnnounceTheirCapabilities(t *testing.T) {
+func TestGregorIsToldFromApacheKafka(t *testing.T) {
 	current, err := NewIncarnation(rand.Reader)
 	if err != nil {
 		t.Fatal(err)
 	}
-	releases := []struct {
-		prefix string
-		adds   []Capability[Registration]
-	}{
-		{"Apache Kafka", nil},
-		{"gregor\x81", []Capability[Registration]{LogEnds, QueueOrder, QueueTransactions, QueuePauses}},
-		{"gregor\x81u\x80", []Capability[Registration]{Undelete}},
-		{"gregor\x81u\x80s\x80", []Capability[Registration]{QueueSchedules, QueueLimits, TopicRules}},
-		{string(current[:]), nil},
-	}
-	for i, running := range releases {
-		var node Registration
-		copy(node.Incarnation[:], running.prefix)
-		for j, release := range releases {
-			for _, c := range release.adds {
-				if Supports(node, c) != (j <= i) {
-					t.Errorf("%q: wrong answer for %+v", running.prefix, c)
-				}
-			}
-		}
-	}
-
 	node := Registration{Incarnation: current, Features: []string{"gregor.acl.groups.teams"}}
+	if !Supports(node, Gregor) || Supports(Registration{Incarnation: ids.UUID(id)}, Gregor) {
+		t.Error("wrong answer for a registration")
+	}
 	if !Supports(node, ACLGroups("teams")) || Supports(node, ACLGroups("roles")) {
 		t.Error("wrong answer for the groups of a claim")
 	}
-	if Supports(node, LongJobs) || !Supports(Registration{Features: []string{"gregor.share.long.jobs"}}, LongJobs) {
-		t.Error("wrong answer for long jobs")
+	req, resp := new(kmsg.ApiVersionsRequest), new(kmsg.ApiVersionsResponse)
+	Ask(req, GregorPeer)
+	if !maps.Equal(contents(&req.UnknownTags), map[uint32]string{1000005: ""}) {
+		t.Errorf("the request has %v", req.UnknownTags)
 	}
-	if Supports(node, MirrorSources) || !Supports(Registration{Features: []string{"gregor.closed.topics"}}, MirrorSources) {
-		t.Error("wrong answer for closed topics")
+	byKafka := PeerOf(resp)
+	if Announce(req, resp); Supports(byKafka, GregorPeer) || !Supports(PeerOf(resp), GregorPeer) {
+		t.Error("wrong answer for a peer")
 	}
+}
 
-	for _, want := range []struct {
-		capability Capability[Peer]
-		tag        uint32
-	}{{MarkerFences, 1000005}, {LateCopies, 1000005}, {FetchStreams, 1000023}, {RestoredBatches, 1000025}, {ClosedTopics, 1000027}} {
+// A rolling upgrade needs these signs.
+func TestTheLastReleaseFindsItsCapabilities(t *testing.T) {
+	if current, err := NewIncarnation(rand.Reader); err != nil || string(current[:11]) != "gregor\x81u\x80s\x80" {
+		t.Errorf("the incarnation id is %q: %v", current[:], err)
+	}
+	if !slices.Contains(Features, "gregor.share.long.jobs") || !slices.Contains(Features, "gregor.closed.topics") {
+		t.Errorf("the features are %q", Features)
+	}
+	for _, tag := range []uint32{1000005, 1000023, 1000025, 1000027} {
 		req, resp := new(kmsg.ApiVersionsRequest), new(kmsg.ApiVersionsResponse)
-		Ask(req, want.capability)
-		byKafka := PeerOf(resp)
-		Announce(req, resp)
-		onlyTag := map[uint32]string{want.tag: ""}
-		if !maps.Equal(contents(&req.UnknownTags), onlyTag) || !maps.Equal(contents(&resp.UnknownTags), onlyTag) {
-			t.Errorf("tag %d: the request has %v, and the response %v", want.tag, req.UnknownTags, resp.UnknownTags)
-		}
-		if Supports(byKafka, want.capability) || !Supports(PeerOf(resp), want.capability) {
-			t.Errorf("wrong answer for tag %d", want.tag)
+		Flag(tag).Set(&req.UnknownTags)
+		if Announce(req, resp); !maps.Equal(contents(&resp.UnknownTags), map[uint32]string{tag: ""}) {
+			t.Errorf("tag %d: the response has %v", tag, resp.UnknownTags)
 		}
 	}
 }

@@ -32,7 +32,7 @@ var (
 type Position struct {
 	ids.TopicPartition
 	Offset ids.Offset
-	// ReadCommitted skips aborted records, and stops at an open transaction. Earlier releases ignore it.
+	// ReadCommitted skips aborted records, and stops at an open transaction.
 	ReadCommitted bool `json:",omitempty"`
 }
 

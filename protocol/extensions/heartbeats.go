@@ -134,8 +134,7 @@ type HealthReport struct {
 	Draining []DrainingPartition `json:"draining,omitempty"`
 	// Known is the digest of the sender's ImpairmentList.
 	Known uint64 `json:"known,omitempty"`
-	// Probes is nil if the sender does not measure them. Earlier releases send the field "delays" instead, and their
-	// controllers find no slow broker while it is missing.
+	// Probes is nil if the sender does not measure them.
 	Probes *Probes `json:"probes,omitempty"`
 	// Slow repeats what a controller has found about the sender, so that a new active controller continues with it.
 	Slow Slowness `json:"slow,omitzero"`

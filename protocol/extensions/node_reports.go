@@ -31,7 +31,7 @@ type NodeReport struct {
 	KnowsLeader bool `json:"knowsLeader,omitempty"`
 	// MetadataDisk is nil if the size of the disk is not known.
 	MetadataDisk *Disk `json:"metadataDisk,omitempty"`
-	// AllowsTiering means that remote storage is enabled. Earlier releases leave it out.
+	// AllowsTiering means that remote storage is enabled.
 	AllowsTiering *bool `json:"allowsTiering,omitempty"`
 	// HidesTopics means that the client may not describe some topics.
 	HidesTopics bool `json:"hidesTopics,omitempty"`
@@ -39,7 +39,7 @@ type NodeReport struct {
 	Settings map[string]string `json:"settings,omitempty"`
 	// Listeners maps the names of the node's listeners to their protocols and mechanisms.
 	Listeners map[string]string `json:"listeners,omitempty"`
-	// Credentials describes each listener with TLS that the node has, or connects to. Earlier releases omit it.
+	// Credentials describes each listener with TLS that the node has, or connects to.
 	Credentials map[string]Credentials `json:"credentials,omitempty"`
 	// CertificateEnds maps the names of listeners to the expiry of their certificates, in ms since 1970.
 	CertificateEnds map[string]int64 `json:"certificateEnds,omitempty"`

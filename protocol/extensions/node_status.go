@@ -38,7 +38,7 @@ type AuditStatus struct {
 func (s Services) OwnStatus(node ids.NodeID) NodeStatus {
 	switch {
 	case len(s.Statuses) == 0:
-		return NodeStatus{Node: node, Unknown: "Apache Kafka and earlier releases of gregor do not report this"}
+		return NodeStatus{Node: node, Unknown: "Apache Kafka does not report this"}
 	case s.Statuses[0].Node != node:
 		return NodeStatus{Node: node, Unanswered: "another node answers at its address: correct its advertised.listeners"}
 	}

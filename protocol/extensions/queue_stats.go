@@ -3,7 +3,7 @@ package extensions
 import "github.com/gregorbroker/gregor/protocol/ids"
 
 var (
-	// StatsScopeTag in DescribeShareGroupOffsets asks for ShareStatsTag. It is empty, or AlsoCounters.
+	// StatsScopeTag in DescribeShareGroupOffsets asks for ShareStatsTag. Its value has no effect.
 	StatsScopeTag = Tag[string]{1_000_002, encodeBytes[string], decodeBytes[string]}
 	// ShareStatsTag of the response describes the request's groups in the partitions that the broker leads.
 	ShareStatsTag = Tag[[]ShareStats]{number: StatsScopeTag.number}
@@ -76,7 +76,3 @@ type ShareStats struct {
 	// OnlyCounters is true if the share partition is not loaded. Only the counters are then valid.
 	OnlyCounters bool `json:"onlyCounters,omitempty"`
 }
-
-// AlsoCounters is the value with which a request for ShareStats also asks for those with OnlyCounters. Older clients would
-// take them for loaded partitions.
-const AlsoCounters = "counters"

@@ -14,7 +14,7 @@ const (
 	// ClaimsTag has the claims.Request and the claims.Reply of the call Claim.
 	ClaimsTag Unbound = 1_000_004
 	// CheckpointTag of a partition in WriteShareGroupState, and unasked in the response to ReadShareGroupState, has a
-	// sharestate.Checkpoint. Only groups with scheduled jobs have one. Only a ReadShareGroupState that asks gets its long form.
+	// sharestate.Checkpoint. Only groups with scheduled jobs have one.
 	CheckpointTag Unbound = 1_000_009
 	// BacklogTag of ListOffsets has []backlog.Query, and []backlog.Result in the response.
 	BacklogTag Unbound = 1_000_020
@@ -58,7 +58,7 @@ type LongJob struct {
 	Offset     ids.Offset  `json:"offset"`
 	Deliveries int16       `json:"deliveries"`
 	AgeMs      int64       `json:"ageMs"` // of the lock
-	// Origin is nil if the member's client cannot answer after a restart, or an older gregor has delivered the job.
+	// Origin is nil if the member's client cannot answer after a restart.
 	Origin *JobOrigin `json:"origin,omitempty"`
 	// ReturnedIn is the leader epoch in which the origin leads the partition again, or 0.
 	ReturnedIn ids.LeaderEpoch `json:"returnedIn,omitempty"`

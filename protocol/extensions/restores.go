@@ -23,7 +23,7 @@ var (
 // promotion changes nothing. The empty value matches no topic.
 //
 // Its places are the partition of Produce (beside RestoredBatchesTag), the topic of DeleteRecords, OffsetCommit,
-// AlterShareGroupOffsets and CreatePartitions, and the resource of IncrementalAlterConfigs. Nodes without ClosedTopics
+// AlterShareGroupOffsets and CreatePartitions, and the resource of IncrementalAlterConfigs. Nodes of Apache Kafka
 // ignore it. In Produce, the first batch must begin at the log end, or the error is OFFSET_OUT_OF_RANGE.
 var MirrorTag = Tag[string]{1_000_027, encodeBytes[string], decodeBytes[string]}
 

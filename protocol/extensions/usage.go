@@ -6,7 +6,7 @@ type UsageRequest struct {
 	Periods int `json:"periods"`
 	// Topics asks for rows with topics. They count only BytesIn, BytesOut and Requests.
 	Topics bool `json:"topics,omitempty"`
-	// WithoutNodes leaves out the clients that nodes run for themselves. Earlier releases ignore it.
+	// WithoutNodes leaves out the clients that nodes run for themselves.
 	WithoutNodes bool `json:"withoutNodes,omitempty"`
 }
 
@@ -41,7 +41,7 @@ type UsageRow struct {
 type Refusal struct {
 	Key  int16 `json:"key"`
 	Code int16 `json:"code"`
-	// Topic or Group is the name that is unknown or denied. Earlier releases send neither.
+	// Topic or Group is the name that is unknown or denied.
 	Topic string `json:"topic,omitempty"`
 	Group string `json:"group,omitempty"`
 }

@@ -51,7 +51,7 @@ type parking struct {
 type reading struct {
 	mark sharestate.Due
 	// fullFrom is the offset from which all spellings of a time count. It is math.MaxInt64 until a record needs that, so
-	// that other groups have checkpoints that older versions of gregor read.
+	// that the checkpoints of other groups keep their short form.
 	fullFrom ids.Offset
 }
 
@@ -215,7 +215,7 @@ func (p *parking) room(l *runList, s *Settings) (unfinished, parked ids.Offset) 
 	if p.loading() { // the finished runs in the unread range also need stored batches
 		unfinished = min(unfinished, ids.Offset(maxCheckpointBatches+maxUnmerged-len(l.runs)))
 	}
-	if s.OlderBrokers {
+	if s.KafkaBrokers {
 		return unfinished, unfinished - ids.Offset(p.count)
 	}
 	return unfinished, ids.Offset(MaxParked - p.count)

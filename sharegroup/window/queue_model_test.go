@@ -27,7 +27,7 @@ type job struct {
 	absent      bool   // removed by compaction, or aborted
 	timestamp   int64
 	header      int64 // the time in its header; 0 for none, -1 if it cannot be read
-	spelled     bool  // the header has a spelling that older versions do not read
+	spelled     bool  // the header has a spelling that only the long form of a checkpoint covers
 	retried     bool  // by an operator, since its last delivery
 	scheduled   bool  // it is delayed until `at`
 }

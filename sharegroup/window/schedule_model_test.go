@@ -106,15 +106,15 @@ func (m *queueModel) compareCauses(before []DeadLetter) {
 	}
 }
 
-// readAsOlderVersion checks that a leader that knows only the short form of a checkpoint finds all unfinished jobs.
-func (m *queueModel) readAsOlderVersion() {
+// readShortForm checks that the checkpoint without FullEnd still gives all unfinished jobs.
+func (m *queueModel) readShortForm() {
 	c := m.stored.Checkpoint
 	for i, j := range m.jobs {
 		o := ids.Offset(i)
 		listed := slices.ContainsFunc(m.stored.Batches, func(b sharestate.Batch) bool { return b.First <= o && o <= b.Last })
 		afterMark := sharestate.Due{Ms: m.time(o).CanonicalMs, Offset: o}.After(c.Mark)
 		if j.next < acknowledged && o < c.End && !listed && !afterMark {
-			m.Fatalf("an older version loses job %d, which is %+v, with %+v", o, j, c)
+			m.Fatalf("the short form loses job %d, which is %+v, with %+v", o, j, c)
 		}
 	}
 }
@@ -200,7 +200,7 @@ func (m *queueModel) checkpoint() {
 	u.Batches, u.Checkpoint = m.w.checkpoint(complete)
 	u.StartOffset, m.covered = m.w.Start(), len(m.writes)
 	m.stored.Apply(u)
-	m.readAsOlderVersion()
+	m.readShortForm()
 	m.readWithoutCheckpoint(complete && !m.w.parked.loading())
 }
 
@@ -240,12 +240,12 @@ func TestTimetableFollowsASlice(t *testing.T) {
 	}
 }
 
-// Every second job waits, and later all. The runs and the stored state stay small, and the group stops only at its limit. With older
+// Every second job waits, and later all. The runs and the stored state stay small, and the group stops only at its limit. With Kafka's
 // brokers, the batches say everything.
 func TestParkedRecordsAreBounded(t *testing.T) {
-	for older, limit := range map[bool]int64{true: maxUnfinished, false: MaxParked} {
+	for hasKafka, limit := range map[bool]int64{true: maxUnfinished, false: MaxParked} {
 		var stored sharestate.State
-		w, s := New(&stored), &Settings{LockMs: 100, MaxDeliveries: 5, MaxRecords: 2000, Schedule: Schedule{ByHeader: true}, OlderBrokers: older}
+		w, s := New(&stored), &Settings{LockMs: 100, MaxDeliveries: 5, MaxRecords: 2000, Schedule: Schedule{ByHeader: true}, KafkaBrokers: hasKafka}
 		for r := w.Unpark(s, 1, 1).New; r.From < r.To; r = w.Unpark(s, 1, 1).New {
 			var times []Time
 			for o := r.From; o < r.To; o++ {
@@ -265,7 +265,7 @@ func TestParkedRecordsAreBounded(t *testing.T) {
 				t.Fatalf("%d runs and %d stored batches: %v", len(w.runs), len(stored.Batches), err)
 			}
 		}
-		if c := w.Count(s); c.Scheduled != limit || !w.Full(s) || older && len(stored.Unfinished()) != maxUnfinished {
+		if c := w.Count(s); c.Scheduled != limit || !w.Full(s) || hasKafka && len(stored.Unfinished()) != maxUnfinished {
 			t.Fatalf("the group stops with %+v and %d stored batches", c, len(stored.Batches))
 		}
 	}

@@ -197,7 +197,7 @@ type Settings struct {
 	JobMs         int64 // gregor.share.job.timeout.ms; 0, or at least LockMs
 	Schedule      Schedule
 	Dispatch      bool // gregor.share.order is set, even if to none, as in each queue of gregor share create
-	OlderBrokers  bool // a broker of the cluster would ignore a sharestate.Checkpoint; only with Schedule.ByHeader
+	KafkaBrokers  bool // a broker of the cluster would ignore a sharestate.Checkpoint; only with Schedule.ByHeader
 }
 
 // HasOptions reports whether the group has one of gregor's settings, and thus gregor's dispatch. Other groups behave exactly as in Kafka.

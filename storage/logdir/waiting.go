@@ -11,7 +11,7 @@ import (
 )
 
 // The replica of a deleted topic waits for gregor topic undelete under a name that ends in -delete, and has a line in WaitingFile.
-// Apache Kafka and older releases know only the name, and remove the folder when they start.
+// Apache Kafka knows only the name, and removes the folder when it starts.
 
 // Waiting has the replicas of deleted topics that can return. They use no open file.
 type Waiting struct {

@@ -36,7 +36,7 @@ type waitingLine struct {
 	// certain is set if `end` covers all that the replica has acknowledged. After a crash it is only a lower bound.
 	certain bool
 	newer   bool // see retired.Decision
-	// described is guarded by Waiting.mu; see retired.Waiting. Older releases neither write nor read it.
+	// described is guarded by Waiting.mu; see retired.Waiting. The lines of older releases do not have it.
 	described ids.OffsetAndEpoch
 }
 

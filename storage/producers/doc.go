@@ -32,7 +32,7 @@
 //	n × { producer id: int64 | time of the producer's last append: int64 | last sequence: int32 | last offset: int64 |
 //	      offset delta: int32 | timestamp: int64 | epoch: int16 | length of the run: int32 | its largest base timestamp: int64 }
 //
-// Two kinds of entries have the last sequence −1, and older releases ignore them. With a producer's id, the entry says that its
+// Two kinds of entries have the last sequence −1. With a producer's id, the entry says that its
 // epoch has no batch yet. With the id −1, its offset and timestamp are the arguments of NoteGap.
 //
 // # The next sequence number

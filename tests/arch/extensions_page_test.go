@@ -82,8 +82,7 @@ func callRow(d declared, call *extensions.Declaration) string {
 	if call.Timeout > 0 {
 		timeout = call.Timeout.String()
 	}
-	capability := strings.TrimSuffix(d.field("capability"), ".sign")
-	return recorded.Row("`"+call.Name+"`", d.comment, carrier, strings.Join(needs, ", "), timeout, capability, call.Without)
+	return recorded.Row("`"+call.Name+"`", d.comment, carrier, strings.Join(needs, ", "), timeout, call.Without)
 }
 
 func TestReferenceOfExtensions(t *testing.T) {
@@ -115,7 +114,7 @@ func TestReferenceOfExtensions(t *testing.T) {
 	slices.Sort(fields)
 	recorded.Page(t, "extensions.md", "protocol/extensions", "# Private calls, fields and capabilities\n"+
 		"[Private extensions](../internals/extensions.md) explains them, and says how to add one.\n\n## Calls\n"+
-		recorded.Header("name", "purpose", "carrier and tag", "needs", "timeout", "capability", "if the node lacks it")+
+		recorded.Header("name", "purpose", "carrier and tag", "needs", "timeout", "with Apache Kafka")+
 		strings.Join(calls, "")+
 		"\n## Tagged fields\n"+recorded.Header("tag", "content")+strings.Join(fields, "")+
 		"\n## Capabilities\n"+recorded.Header("capability", "announced by")+strings.Join(capabilities, ""))

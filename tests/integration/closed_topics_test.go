@@ -531,7 +531,7 @@ func TestRestoreClosesItsTopics(t *testing.T) {
 		wantRefusal(t, "a producer", c.Client.ProduceSync(c.Ctx, &kgo.Record{Topic: "u"}).FirstErr(), kerr.PolicyViolation)
 		c.run("backup u --execute", 1, `its restore is not finished`)
 
-		c.run("config set topic u max.message.bytes=0", 0, ``) // as an earlier version of the command leaves it
+		c.run("config set topic u max.message.bytes=0", 0, ``) // as the command leaves it beside Apache Kafka
 		c.run("config unset topic u "+closingKey, 0, ``)
 		c.run("restore t --as u --execute", 0, ``)
 		c.Must(c.NewClient().ProduceSync(c.Ctx, &kgo.Record{Topic: "u", Value: []byte("c")}).FirstErr())

@@ -55,7 +55,7 @@ func (c *orderCluster) wantMetrics(lines ...string) {
 	}
 }
 
-// storedState reads the state as a broker of an older release does.
+// storedState reads the state as a broker of Apache Kafka does.
 func (c *orderCluster) storedState() kmsg.ReadShareGroupStateResponseTopicPartition {
 	c.T.Helper()
 	req := kmsg.ReadShareGroupStateRequest{GroupID: c.group, Topics: []kmsg.ReadShareGroupStateRequestTopic{
@@ -294,8 +294,8 @@ func TestQueueParksEverySpelling(t *testing.T) {
 		c.ack("x", kgo.AckAccept, 1, waiting+2)
 		c.wantDoctor("")
 		state := c.storedState()
-		if got, _ := checkpointBytes.Get(&state.UnknownTags); len(got) != 32 || hex.EncodeToString(got[8:16]) != "0000000000000002" {
-			t.Fatalf("an older leader gets the checkpoint %x, which must end before the first job with another spelling", got)
+		if got, _ := checkpointBytes.Get(&state.UnknownTags); len(got) != 40 || hex.EncodeToString(got[8:16]) != "0000000000000002" {
+			t.Fatalf("the checkpoint %x must have the long form, with its End before the first job with another spelling", got)
 		}
 		c.restartOnlyNode()
 		c.share("skip workers jobs 0 25000") // no fetch has read the checkpoint's jobs

@@ -284,7 +284,7 @@ func TestQueueSettingsInAMixedCluster(t *testing.T) {
 		registered, err := register.RequestWith(c.Ctx, controller)
 		c.Must(err)
 		c.Must(kerr.ErrorForCode(registered.ErrorCode))
-		if !strings.Contains(c.LogText(), "Broker 7 is Apache Kafka or an older gregor") {
+		if !strings.Contains(c.LogText(), "Broker 7 is Apache Kafka") {
 			t.Error("no warning")
 		}
 		if err := c.AlterGroup(c.group, orderSetting, "partition"); !errors.Is(err, kerr.InvalidConfig) || !strings.Contains(err.Error(), "broker 7") {

@@ -34,7 +34,7 @@ import (
 //   - In a group that has both protocols, a late copy of a static classic member's JoinGroup can fence that member.
 //   - A first JoinGroup before version 4, or a ConsumerGroupHeartbeat of version 0 without a member id, looks like a
 //     new client. The first member stays until its session ends.
-//   - A coordinator of Apache Kafka or of an older release does not store a producer's former epoch. An InitProducerId
+//   - A coordinator of Apache Kafka does not store a producer's former epoch. An InitProducerId
 //     that it has answered cannot be repeated at its successor.
 func TestRepeatedRequests(t *testing.T) {
 	t.Parallel()

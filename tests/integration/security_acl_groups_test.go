@@ -172,7 +172,7 @@ func TestACLGroupsAndDelegationTokens(t *testing.T) {
 	})
 }
 
-// A node without the claim registers with the features of Apache Kafka and of an older gregor.
+// A node without the claim registers with the features of Apache Kafka.
 func TestACLGroupsNeedAllNodes(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
 		c := startWithGroups(t, "groups")

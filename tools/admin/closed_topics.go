@@ -10,7 +10,7 @@ import (
 var (
 	// Restoring has the settings of a topic while gregor restore fills it. The topic is closed, and loses no record.
 	Restoring = keepingRecords(prop.GregorMirrorSource.Name(), extensions.FromBackup)
-	// RestoringBySize replaces Restoring in a cluster that cannot close topics. Earlier versions of the command always set it.
+	// RestoringBySize replaces Restoring in a cluster that cannot close topics.
 	RestoringBySize = keepingRecords(prop.MaxMessageBytes.Name(), "0")
 )
 

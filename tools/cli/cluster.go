@@ -94,7 +94,6 @@ func newClusterUpgradeCommand(o *Options) *cobra.Command {
 }
 
 func printBrokers(t io.Writer, list []cluster.Broker) {
-	// Released charts read the fourth and the last column, so the cordon is neither a state nor at the end.
 	hasCordon := slices.ContainsFunc(list, cluster.Broker.IsCordoned)
 	cordonCell := func(text string) string {
 		if !hasCordon {

@@ -24,7 +24,7 @@ it has all metadata, the other nodes can connect to it, all its replicas are in
 sync, and as a controller it has joined the quorum and can connect to the other
 voters. No two processes may use the same node.id. Replicas that a move is adding
 do not count. A broker asks the controllers, so the command needs no access to them.
-For Apache Kafka and earlier releases only the metadata is checked, with a warning.
+For Apache Kafka, only the metadata is checked, with a warning.
 
 The exit code is 1 if the time runs out. Warnings name the nodes whose stop would block
 writes nevertheless, and do not change the exit code. The causes are partitions

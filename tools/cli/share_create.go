@@ -38,8 +38,8 @@ Limits of the options, per partition:
                  transaction or a lost connection, and begins again after an election. Without an
                  order, a job in its first delivery then returns at once.
   --scheduled    2 million jobs can wait for their header, and 20,000 for --delay or a retry; further
-                 jobs wait even if they are due. With an order, or beside a broker of Apache Kafka or
-                 an older gregor, the limit is 20,000 in all. --delay alone has no limit.
+                 jobs wait even if they are due. With an order, or beside a broker of Apache Kafka,
+                 the limit is 20,000 in all. --delay alone has no limit.
                  The leader keeps waiting jobs in memory, also while no worker runs. A new leader
                  reads the log again from the oldest waiting job on, which can make a job late.
                  gregor_sharegroup_oldest_unacknowledged_seconds includes the age of waiting jobs.

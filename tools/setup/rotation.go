@@ -88,11 +88,8 @@ func (p *Plan) checkNodes(isCurrent func(Node, extensions.Credentials) error) er
 		for _, n := range p.Cluster.Nodes {
 			report, hasAnswered := reports[n.ID]
 			var problem error
-			switch {
-			case !hasAnswered:
+			if !hasAnswered {
 				problem = errors.New("does not answer: repeat this command if it is only slow; otherwise start it, or --remove it")
-			case report.Credentials == nil:
-				problem = errEarlierRelease
 			}
 			for _, listener := range nodeListeners {
 				if credentials, hasListener := report.Credentials[strings.ToUpper(listener)]; hasListener {
@@ -106,8 +103,6 @@ func (p *Plan) checkNodes(isCurrent func(Node, extensions.Credentials) error) er
 		return errors.Join(problems...)
 	})
 }
-
-var errEarlierRelease = errors.New("runs an earlier release of gregor: upgrade it first")
 
 func (p *Plan) notCopied(n Node, file string) error {
 	return fmt.Errorf("does not use %s yet: copy that file to the node, and repeat this command",

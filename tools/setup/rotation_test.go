@@ -135,11 +135,10 @@ func TestARemovedNodeLeavesAllFiles(t *testing.T) {
 	s.edit("c/server.properties", "e:9093", "e:9093,mine:9093")
 	s.run(Request{Remove: hosts("a"), Force: true})
 	s.wantText("clients/app/librdkafka.properties", "=b:9092,c:9092,d:9092\n", true)
-	s.edit(ClusterFile, "nodes=2,", "nodes=") // as the manual of earlier releases said
 	s.run(Request{Remove: hosts("b"), Force: true})
 	s.wantText("admin/client.properties", "b:9092", false)
 	s.wantValue("c", bootstrapKey, "c:9093,d:9093,e:9093,mine:9093")
-	s.refuses(Request{Remove: hosts("b"), Force: true}, "no file")
+	s.refuses(Request{Remove: hosts("b"), Force: true}, "write the node's name")
 	s.refuses(Request{Remove: hosts("c d e"), Force: true}, "at least one broker")
 }
 

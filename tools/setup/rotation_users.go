@@ -19,13 +19,7 @@ import (
 // storedUsers maps a user and a mechanism to the credential that the cluster stores.
 type storedUsers map[string]map[string]sasl.Credential
 
-// users fails if a broker would ignore second passwords.
 func (c *runningCluster) users() (storedUsers, error) {
-	for id, report := range c.reports(nil) {
-		if report.Credentials == nil {
-			return nil, fmt.Errorf("broker %d %w", id, errEarlierRelease)
-		}
-	}
 	all, err := transfer.Credentials(c.ctx, c.client)
 	users := storedUsers{}
 	for _, stored := range all {

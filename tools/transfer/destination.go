@@ -18,10 +18,9 @@ import (
 
 // Destination is a cluster that accepts batches at their offsets.
 type Destination struct {
-	Brokers      []int32           // that run
-	HasStore     bool              // all of them have remote storage
-	ClosesTopics bool              // all of them obey gregor.mirror.source
-	Defaults     map[string]string // of a new topic
+	Brokers  []int32           // that run
+	HasStore bool              // all of them have remote storage
+	Defaults map[string]string // of a new topic
 }
 
 // CheckDestination checks that every broker accepts copied batches from this user, and reads what new topics depend on.
@@ -30,7 +29,7 @@ func CheckDestination(ctx context.Context, cl *kgo.Client) (Destination, error) 
 	if err != nil {
 		return Destination{}, err
 	}
-	d := Destination{HasStore: true, ClosesTopics: true}
+	d := Destination{HasStore: true}
 	for _, b := range cluster.Brokers {
 		if err := d.addBroker(ctx, cl.Broker(int(b.NodeID)), b.NodeID); err != nil {
 			return Destination{}, err
@@ -44,14 +43,13 @@ func CheckDestination(ctx context.Context, cl *kgo.Client) (Destination, error) 
 }
 
 func (d *Destination) addBroker(ctx context.Context, broker kmsg.Requestor, id int32) error {
-	versions, err := admin.Versions(ctx, broker, extensions.RestoredBatches, extensions.ClosedTopics)
+	versions, err := admin.Versions(ctx, broker, extensions.GregorPeer)
 	if err != nil {
 		return fmt.Errorf("broker %d: %w", id, err)
 	}
-	peer := extensions.PeerOf(versions)
-	if !extensions.Supports(peer, extensions.RestoredBatches) {
-		return logread.Permanent(fmt.Errorf("broker %d runs Apache Kafka or an earlier gregor, which cannot give records "+
-			"their old offsets; all brokers must run this release", id))
+	if !extensions.Supports(extensions.PeerOf(versions), extensions.GregorPeer) {
+		return logread.Permanent(fmt.Errorf("broker %d runs Apache Kafka, which cannot give records "+
+			"their old offsets; all brokers must run gregor", id))
 	}
 	settings, err := tiered.Settings(ctx, broker, id)
 	if err != nil {
@@ -59,7 +57,6 @@ func (d *Destination) addBroker(ctx context.Context, broker kmsg.Requestor, id i
 	}
 	d.Brokers = append(d.Brokers, id)
 	d.HasStore = d.HasStore && settings.HasRemoteStore()
-	d.ClosesTopics = d.ClosesTopics && extensions.Supports(peer, extensions.ClosedTopics)
 	return nil
 }
 

@@ -12,7 +12,7 @@ import (
 )
 
 // scramUsersOption lets the SCRAM users of the metadata log in with PLAIN. It is off by default, because a listener
-// with PLAIN may be meant only for the users of its file. Kafka and older releases ignore unknown options of a module.
+// with PLAIN may be meant only for the users of its file. Kafka ignores unknown options of a module.
 const scramUsersOption = "scramUsers"
 
 // plain returns the mechanism PLAIN with the users that the listener's login module admits.

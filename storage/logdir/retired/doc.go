@@ -28,7 +28,7 @@
 // # Deleted topics
 //
 //   - Deletion: the controller keeps the description (controller/image/deleted_topics.go), and the coordinators keep
-//     the offsets (groupcoord/offsets/kept.go), unless they run Apache Kafka or an older release. Brokers rename the
+//     the offsets (groupcoord/offsets/kept.go), unless they run Apache Kafka. Brokers rename the
 //     folders without a flush. Remote segments and share states stay.
 //   - Return: the brokers recover and flush these logs, and the command chooses the longest one that was in sync. That
 //     replica appends the outcomes of open transactions, in a leader epoch of its own. The controller elects it when it

@@ -217,7 +217,7 @@ func (f Facts) sawDeparture() bool {
 	return slices.ContainsFunc(f.Evidence, func(e Evidence) bool { return e.Topic == f.Topic && e.Before == AnyEpoch })
 }
 
-// Suffix returns the end of the folder's new name. Apache Kafka and older releases know only the name, and remove a
+// Suffix returns the end of the folder's new name. Apache Kafka knows only the name, and removes a
 // waiting folder when they start. So one that is Newer waits under the name of a stray.
 func (d Decision) Suffix() string {
 	if d.Fate == Delete || d.Fate == Wait && !d.Newer {

@@ -101,7 +101,7 @@ func Wait(parent context.Context, open func() (*kgo.Client, error), rack string,
 }
 
 // look returns an error that says what is missing, or nil. Each node decides itself whether it is in sync (node.InSync).
-// The metadata shows which nodes are down, and is all that Apache Kafka and earlier releases provide.
+// The metadata shows which nodes are down, and is all that Apache Kafka provides.
 func (w *waiter) look(ctx context.Context) (found InSync, err error) {
 	since := w.since
 	w.silent = errors.New("the cluster does not answer")

@@ -55,7 +55,7 @@ func Describe(ctx context.Context, cl kmsg.Requestor, of Resource, all bool) ([]
 }
 
 // DescribeWithHidden is Describe with all values. It adds the keys that gregor otherwise returns only if they are set,
-// such as its own. Apache Kafka and older versions of gregor ignore the request for them.
+// such as its own. Apache Kafka ignores the request for them.
 func DescribeWithHidden(ctx context.Context, cl kmsg.Requestor, of Resource) ([]Entry, error) {
 	req := describeRequest(of.Kind, []string{of.Name}, nil)
 	extensions.AllConfigsTag.Set(&req.Resources[0].UnknownTags) // kgo drops the request's tags when it splits it

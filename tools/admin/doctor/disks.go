@@ -52,7 +52,7 @@ func (r diskChecks) run(ctx context.Context) {
 	}
 	for i, d := range resp.Dirs {
 		free := freeText(d.UsableBytes, d.TotalBytes)
-		if s := strays[i]; s.Bytes > 0 { // older brokers also count empty folders
+		if s := strays[i]; s.Bytes > 0 {
 			free += fmt.Sprintf(", and the unused folders *-stray have %s", human.Bytes(s.Bytes))
 			r.addAt(DataSetAside, where, fmt.Sprintf("it has set %s aside in %s/*-stray, which may be the last copy of records", human.Bytes(s.Bytes), d.Dir),
 				"The broker's log says why. If the topics in the folders' names lack no records, delete the folders; otherwise see 'Stray folders' in docs/reference/recovery.md")

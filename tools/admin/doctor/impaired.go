@@ -77,7 +77,7 @@ func (r *Report) markSlowBroker(id int32, answersInTime bool) {
 	}
 }
 
-// slowByProbes applies the controller's rule. It also finds the slow brokers that an earlier release or Apache Kafka
+// slowByProbes applies the controller's rule. It also finds the slow brokers that Apache Kafka
 // does not name as the active controller.
 func (r nodeChecks) slowByProbes() (found []extensions.Impairment) {
 	var all []*extensions.Probes

@@ -122,7 +122,7 @@ func (r *Report) askNodes(ctx context.Context, brokers []*visit) (nodes []nodeRe
 	return nodes
 }
 
-const notReported = "Apache Kafka and earlier releases of gregor do not report this"
+const notReported = "Apache Kafka does not report this"
 
 // describedBroker returns the part of a report that Kafka's DescribeConfigs provides.
 func (r *Report) describedBroker(ctx context.Context, v *visit, controllers []ids.NodeID) nodeReport {

@@ -29,7 +29,7 @@ type backlog struct {
 	group, topic string
 	topicID      ids.TopicID
 	lags         map[int32]int64              // by partition
-	outlooks     map[int32]extensions.Outlook // by partition; none from Apache Kafka and older brokers
+	outlooks     map[int32]extensions.Outlook // by partition; none from Apache Kafka
 }
 
 // backlogs asks the coordinator of share groups. Other checks report partitions without an answer.

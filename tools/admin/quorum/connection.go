@@ -117,7 +117,7 @@ func (c *Connection) describe(ctx context.Context) (*State, error) {
 	if err != nil || s.controllers != nil || !c.isDirect {
 		return s, err
 	}
-	// Apache Kafka and older versions of gregor list the controllers only here, without the name of the listener.
+	// Apache Kafka lists the controllers only here, without the name of the listener.
 	known, err := admin.DescribeCluster(ctx, c, admin.AllControllers)
 	if err != nil {
 		return nil, err

@@ -180,7 +180,7 @@ func (o observation) planAdd(id int32) (plan, error) {
 func (o observation) checkCandidate(r Replica, listeners []extensions.Listener) error {
 	switch {
 	case o.last.controllers == nil:
-		return refuse("the active controller is Apache Kafka or an older gregor, and does not name the address of this node here: " +
+		return refuse("the active controller is Apache Kafka, and does not name the address of this node here: " +
 			"give -b the address of a voter, or run kafka-metadata-quorum.sh add-controller")
 	case r.LastCaughtUp < 0 || r.End < o.first.HighWatermark:
 		return fmt.Errorf("%w, and lacks %d offsets of the metadata log", errCatchingUp, r.Lag)

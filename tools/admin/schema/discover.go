@@ -10,14 +10,12 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/tools/admin"
-	"github.com/gregorbroker/gregor/tools/admin/config"
 	"github.com/gregorbroker/gregor/tools/admin/dial"
 )
 
@@ -36,8 +34,8 @@ type server struct {
 	// port is the URL of the registry's port. If it is nil, noPort says why this client cannot use that port.
 	port   *url.URL
 	noPort error
-	// switches is true if the broker also serves the registry on its clients' connections; only GET if readOnly is true.
-	switches, readOnly bool
+	// readOnly means that the broker answers only GET on its clients' connections.
+	readOnly bool
 }
 
 // discover returns the brokers that serve the registry, the fastest first. cl may be nil.
@@ -94,33 +92,13 @@ func errNoRegistry(cause error) error {
 
 // askBroker returns nil for a broker without a registry.
 func askBroker(ctx context.Context, to kmsg.Requestor, b kmsg.MetadataResponseBroker) (*server, error) {
-	offer, switches, err := extensions.FindRegistry.Send(ctx, to.Request, extensions.None{})
-	if !switches {
-		offer.Registry, err = askSetting(ctx, to, b.NodeID)
-	}
+	offer, _, err := extensions.FindRegistry.Send(ctx, to.Request, extensions.None{})
 	if offer.Registry == "" {
 		return nil, err
 	}
-	s := &server{broker: net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))), switches: switches, readOnly: offer.ReadOnly}
+	s := &server{broker: net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))), readOnly: offer.ReadOnly}
 	s.port, s.noPort = listenerURL(offer.Registry, b.Host)
 	return s, nil
-}
-
-// askSetting is for earlier releases of gregor.
-func askSetting(ctx context.Context, to kmsg.Requestor, broker int32) (string, error) {
-	resources, err := config.Ask(ctx, to, kmsg.ConfigResourceTypeBroker, []string{fmt.Sprint(broker)}, listenerKey)
-	if err != nil {
-		return "", fmt.Errorf("broker %d: %w", broker, err)
-	}
-	for _, resource := range resources {
-		if err = kerr.ErrorForCode(resource.ErrorCode); errors.Is(err, kerr.ClusterAuthorizationFailed) {
-			return "", errors.New("the brokers are Apache Kafka or an older gregor, where the user needs DESCRIBE_CONFIGS on the cluster to find one")
-		}
-		if listener := config.Values(&resource)[listenerKey]; listener != "" {
-			return listener, nil
-		}
-	}
-	return "", err
 }
 
 // listenerURL returns the address under which a client reaches the registry's port of the broker at brokerHost.

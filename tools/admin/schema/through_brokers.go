@@ -24,7 +24,7 @@ func (t *transport) useOwn(found []*server, d *conn.Dialer) (shown []string, pro
 	t.brokers.servers = map[string]*server{}
 	for _, s := range found {
 		switch {
-		case s.switches && !hasOwnSettings:
+		case !hasOwnSettings:
 			t.brokers.servers[s.broker] = s
 			t.URLs, shown = append(t.URLs, "http://"+s.broker), append(shown, s.broker)
 		case s.port != nil:

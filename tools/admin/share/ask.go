@@ -209,7 +209,7 @@ func (p *Partition) add(s *extensions.ShareStats) {
 	p.Start = int64(s.Start) // replaces the start offset from the coordinator, which may be older
 	p.Acquired, p.Acknowledged, p.Archived = s.Acquired, s.Acknowledged, s.Archived
 	p.Claimed, p.Delayed, p.Blocked = s.Claimed, s.Delayed, s.Blocked
-	if p.Scheduled < 0 { // an older broker counts only the records that fetches have read
+	if p.Scheduled < 0 { // without an Outlook, only the records that fetches have read count
 		p.Scheduled = s.Scheduled
 	}
 	p.OldestLockMs, p.Redeliveries = s.OldestLockMs, s.Redeliveries

@@ -38,7 +38,7 @@ const maxKeyBytes = 200
 // leaderTimeout is the time for which a request about jobs waits for an election.
 const leaderTimeout = 5 * time.Second
 
-var errNoJobs = errors.New("its leader is Apache Kafka or an older gregor, which cannot show or move single jobs")
+var errNoJobs = errors.New("its leader is Apache Kafka, which cannot show or move single jobs")
 
 // JobFilter selects the jobs of a group.
 type JobFilter struct {

@@ -47,8 +47,8 @@ func parseLetter(r *kgo.Record, group string) (l letter, ok bool) {
 // badTimeMessage begins the message for jobformat.BadTime in all versions of gregor.
 const badTimeMessage = "The header gregor-deliver-at "
 
-// causeIn returns the cause that a header of a letter names, or jobformat.Unknown. Apache Kafka and older brokers write only
-// the message. If a newer leader has stored the cause for them, they copy it into the delivery count.
+// causeIn returns the cause that a header of a letter names, or jobformat.Unknown. Apache Kafka writes only
+// the message. If a gregor leader has stored the cause, Apache Kafka copies it into the delivery count.
 func causeIn(h kgo.RecordHeader) (why jobformat.Cause) {
 	switch text := string(h.Value); h.Key {
 	case letterHeaders + "cause":

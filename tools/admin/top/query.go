@@ -64,9 +64,6 @@ func (q Query) hidesNodes() bool {
 }
 
 func (q Query) selects(k usage.Key) bool {
-	if q.hidesNodes() && usage.IsOfNode(k.ClientID) { // earlier releases send these rows
-		return false
-	}
 	for dimension, wanted := range q.Only {
 		name := *nameIn(&k, dimension)
 		prefix, isPrefix := strings.CutSuffix(wanted, usage.Several)

@@ -21,7 +21,7 @@ import (
 const brokerTimeout = 5 * time.Second
 
 // ErrNotCounted is the error of a broker that does not know the request.
-var ErrNotCounted = errors.New("it does not count usage, because it is Apache Kafka or an earlier release of gregor")
+var ErrNotCounted = errors.New("it does not count usage, because it is Apache Kafka")
 
 // Ask returns the periods of one broker, beginning with the running one.
 func Ask(ctx context.Context, broker kmsg.Requestor, wanted extensions.UsageRequest) ([]extensions.UsagePeriod, error) {

@@ -26,7 +26,7 @@ type Deleted struct {
 }
 
 // errNoUndelete says that no broker knows of deleted topics.
-var errNoUndelete = errors.New("the brokers are Apache Kafka or an older gregor, which keep no deleted topics")
+var errNoUndelete = errors.New("the brokers are Apache Kafka, which keeps no deleted topics")
 
 // listTimeout limits the wait for a broker that only reads its metadata.
 const listTimeout = 3 * time.Second

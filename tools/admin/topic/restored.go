@@ -46,9 +46,9 @@ func CheckRestoredID(id ids.TopicID, a *kmsg.CreateTopicsResponseTopic, validate
 	case err != nil || a.TopicID == id:
 		return err
 	case validateOnly:
-		return errors.New("the active controller cannot give a topic its old id; all controllers must run a release of gregor with this command")
+		return errors.New("the active controller cannot give a topic its old id; all controllers must run gregor")
 	}
-	return errors.New("the controller has created an empty topic with a new id; delete it, and run this release of gregor on all controllers")
+	return errors.New("the controller has created an empty topic with a new id; delete it, and run gregor on all controllers")
 }
 
 // Defaults returns the settings that a new topic would get. It validates a topic with a name that the user may create.

@@ -101,7 +101,7 @@ func (u *Undeletion) create(ctx context.Context, cl *kgo.Client, validateOnly bo
 	case kerr.TopicAlreadyExists.Code:
 		return fmt.Errorf("another topic has the name %s, perhaps because a client has created it again: %w", u.As, errNameTaken)
 	case kerr.InvalidPartitions.Code:
-		return errors.New("the active controller is Apache Kafka or an older gregor, which cannot bring a topic back: run this version of gregor on all nodes")
+		return errors.New("the active controller is Apache Kafka, which cannot bring a topic back: run gregor on all nodes")
 	}
 	return err
 }

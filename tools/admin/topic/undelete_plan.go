@@ -144,7 +144,7 @@ func findDeleted(ctx context.Context, cl *kgo.Client, name, id, as string) (none
 	err = errors.New("no deleted topic has this name; it may have been purged, " +
 		"or be older than gregor.topic.undelete.ms: see 'gregor topic list --deleted', or restore a backup")
 	if b := all.newest.WithoutUndelete; b != ids.NoNode {
-		err = fmt.Errorf("no such deleted topic is kept; broker %d is Apache Kafka or an older gregor, so topics with a replica there are deleted at once", b)
+		err = fmt.Errorf("no such deleted topic is kept; broker %d is Apache Kafka, so topics with a replica there are deleted at once", b)
 	}
 	for _, t := range all.newest.Topics {
 		switch {

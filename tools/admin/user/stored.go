@@ -23,7 +23,7 @@ type StoredCredential struct {
 }
 
 // ErrNoKeys means that a broker does not reveal the keys of credentials.
-var ErrNoKeys = errors.New("the brokers run Apache Kafka or an earlier gregor, which return no credentials")
+var ErrNoKeys = errors.New("the brokers run Apache Kafka, which returns no credentials")
 
 // ReadStored returns the credentials of all users. Their keys need ALTER and CLUSTER_ACTION on the cluster.
 func ReadStored(ctx context.Context, to kmsg.Requestor, withKeys bool) (out []StoredCredential, _ error) {
@@ -77,7 +77,7 @@ func AlterStored(ctx context.Context, cl *kgo.Client, set, remove []StoredCreden
 		switch err := kerr.ErrorForCode(resp.Results[0].ErrorCode); {
 		case errors.Is(err, kerr.UnacceptableCredential):
 			return logread.Permanent(errors.New("the active controller cannot store a saved credential; " +
-				"all controllers must run this release of gregor"))
+				"all controllers must run gregor"))
 		case err != nil && !errors.Is(err, kerr.ResourceNotFound): // that answers a repeated deletion
 			return err
 		}

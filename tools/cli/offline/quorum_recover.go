@@ -69,7 +69,7 @@ retention, and neither compaction nor tiered storage, until you set them.`,
 	fl.BoolVar(&fromEnv, "from-env", false, "read the variables KAFKA_*, as gregor server does")
 	fl.StringArrayVar(&o.From, "from", nil, "`folder` with meta.properties and __cluster_metadata-0 of another node, or a copy of them; may be given several times")
 	fl.StringArrayVar(&o.Adopt, "adopt", nil, "a broker's log `folder`: add its partitions if the metadata lacks them; may be given several times")
-	fl.BoolVar(&o.BrokersUpgraded, "brokers-upgraded", false, "the brokers that ran Apache Kafka will start with this version of gregor")
+	fl.BoolVar(&o.BrokersUpgraded, "brokers-upgraded", false, "the brokers that ran Apache Kafka will start with gregor")
 	command.Previews(cmd, "replace the node's metadata log")
 	return cmd
 }

@@ -12,8 +12,7 @@ import (
 
 const (
 	topicsKey = "topics/"
-	// idsKey replaces topicsKey for objects whose names end with byIDSuffix. Older releases keep such a name when they
-	// continue a backup, and prune nothing below this key.
+	// idsKey replaces topicsKey for objects whose names end with byIDSuffix. Their topics' folder names would be too long.
 	idsKey     = "topic-ids/"
 	byIDSuffix = "-id"
 	// maxFolderName is the length of the longest name that file systems accept, in bytes.

@@ -21,7 +21,7 @@ import (
 
 const (
 	// storeEndsAfter is the time for which a mirror waits for a switch to store the ends. After that, the mirror stores the ends
-	// that it has seen first, because the switch was interrupted or made by an earlier release.
+	// that it has seen first, because the switch was interrupted.
 	storeEndsAfter = 30 * time.Second
 	// storeEndsInterval keeps the stored ends from expiring.
 	storeEndsInterval = time.Hour

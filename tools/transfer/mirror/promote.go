@@ -13,6 +13,7 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/protocol/logread"
+	"github.com/gregorbroker/gregor/tools/transfer"
 )
 
 // End is the offset at which a partition changes its role. Its JSON names must not change, because scripts use them.
@@ -112,7 +113,7 @@ func (p *promotion) checkSource(ctx context.Context) error {
 		return err
 	})
 	if err == nil && p.Fence && !p.isFromKafka {
-		_, err = checkDestination(ctx, p.Source)
+		_, err = transfer.CheckDestination(ctx, p.Source.Client)
 	}
 	switch {
 	case p.Fence && p.isFromKafka:

@@ -15,15 +15,15 @@ import (
 // A queue's copy begins at its first unfinished job. Only the source knows which jobs were finished after that, and shows it only
 // by its lag. The lag of Apache Kafka counts markers. That of gregor leaves out markers, and jobs that wait for their time.
 
-// isApacheKafka reports whether no broker is a gregor that knows waiting jobs.
+// isApacheKafka reports whether no broker runs gregor.
 func isApacheKafka(ctx context.Context, cl *kgo.Client) (bool, error) {
 	cluster, err := admin.Brokers(ctx, cl)
 	if err != nil {
 		return false, err
 	}
 	for _, b := range cluster.Brokers {
-		versions, err := admin.Versions(ctx, cl.Broker(int(b.NodeID)), extensions.RestoredBatches)
-		if err != nil || extensions.Supports(extensions.PeerOf(versions), extensions.RestoredBatches) {
+		versions, err := admin.Versions(ctx, cl.Broker(int(b.NodeID)), extensions.GregorPeer)
+		if err != nil || extensions.Supports(extensions.PeerOf(versions), extensions.GregorPeer) {
 			return false, err
 		}
 	}

@@ -46,7 +46,7 @@ type report struct {
 	IsOutdated bool      `json:"outdated,omitempty"` // the source has created the topic again
 	Skipped    int64     `json:"skipped,omitempty"`
 	SkippedAt  time.Time `json:"skippedAt,omitzero"`
-	// IsSourceLost is pair.isLost. Such a copy is stopped and not orphaned, so that older commands show a fault too.
+	// IsSourceLost is pair.isLost. Such a copy is stopped and not orphaned.
 	IsSourceLost bool `json:"sourceLost,omitempty"`
 	// MovedFrom is the former origin of a moved topic. The offsets are then its ends at the switch, and Lag counts later ones.
 	// With a Problem, the old topic could not be read, and Lag is the last known count.

@@ -25,16 +25,8 @@ import (
 // recordsPerRequest stays below the number of records that a controller writes for one request.
 const recordsPerRequest = 5000
 
-func checkDestination(ctx context.Context, c Cluster) (transfer.Destination, error) {
-	d, err := transfer.CheckDestination(ctx, c.Client)
-	if err == nil && !d.ClosesTopics {
-		err = logread.Permanent(errors.New("a broker runs an earlier gregor, which cannot close topics; all brokers must run this release"))
-	}
-	return d, err
-}
-
 func (m *Mirror) readDestination(ctx context.Context) error {
-	d, err := checkDestination(ctx, m.Destination)
+	d, err := transfer.CheckDestination(ctx, m.Destination.Client)
 	if err == nil {
 		m.destination.Store(&d)
 	}

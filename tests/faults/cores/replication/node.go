@@ -133,7 +133,7 @@ func (n *node) boot() {
 	}
 	n.logs, n.stepped, n.fetchedBy = logs, 0, map[ids.NodeID]int64{}
 	n.incarnation = ids.UUID{13: byte(n.id), 14: byte(n.life), 15: byte(n.life >> 8)}
-	copy(n.incarnation[:], extensions.QueuePrefix) // the controller waits only for the log ends of gregor's brokers
+	copy(n.incarnation[:], extensions.GregorPrefix) // the controller waits only for the log ends of gregor's brokers
 	n.registered, n.open, n.fetching, n.hasExpired, n.hostIsDown = false, false, false, false, false
 	n.pausedUntil, n.waiting, n.held, n.onDeath = 0, nil, nil, nil
 	n.tasks = &tasks{n: n}

@@ -24,7 +24,7 @@ const (
 )
 
 // checkOwners returns an error if another cluster is seen to run: it renews its remote.Mark, or adds segments to the topics.
-// Apache Kafka and earlier releases write no mark.
+// Apache Kafka writes no mark.
 func (r *restorer) checkOwners(ctx context.Context, store *remote.Storage, notice func(string)) error {
 	const cure = "stop that cluster, restore from a copy of the store, or add --take-over"
 	topics := slices.DeleteFunc(r.with(Possible), func(t *Topic) bool { return t.exists })
