@@ -86,7 +86,7 @@ var changes = []change{
 	{asks, "topic delete reordered"},
 	{previews, "cluster balance"},
 	{previews, "cluster drain 2"},
-	{acts, "chart after --cluster-id $CLUSTER --brokers 1,2 --voters 3,4,5 --possible-voters 3,4,5"},
+	{acts, "chart after --cluster-id $CLUSTER --brokers 1,2 --voters 3,4,5"},
 	{acts, "logdir cordon --broker 2"},
 	{acts, "logdir uncordon --broker 2"},
 	{previews, "topic set-replicas jobs 2"},

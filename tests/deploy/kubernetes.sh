@@ -2,7 +2,7 @@
 # Runs the Helm chart on a real Kubernetes, under the policy "restricted". A client writes during each step, and
 # every acknowledged record is read at the end.
 #
-#   tests/deploy/kubernetes.sh [upgrade] [combined] [split] [protected] [small] [extras] [spread] [old] [recovery] [backup] [mirror] [year]
+#   tests/deploy/kubernetes.sh [upgrade] [combined] [split] [protected] [small] [extras] [spread] [recovery] [backup] [mirror] [year]
 #   make deploy-test ONLY=kubernetes CASES='split backup'
 # shellcheck source=tests/deploy/lib.sh
 . "$(dirname "$0")/lib.sh"
@@ -26,5 +26,5 @@ start_kubernetes
 ctr -n k8s.io images import "$work/image.tar" >/dev/null
 ctr -n k8s.io images tag "$image" "$image-next" >/dev/null
 trap '(($? == 0)) || show_state' EXIT
-read -ra names <<<"${*:-${CASES:-upgrade combined split protected small extras spread old recovery backup mirror year}}"
+read -ra names <<<"${*:-${CASES:-upgrade combined split protected small extras spread recovery backup mirror year}}"
 for name in "${names[@]}"; do "test_$name"; done

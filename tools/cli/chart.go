@@ -26,12 +26,12 @@ func newChartJobs(cmd *cobra.Command) (*chart.Jobs, *Options) {
 	f := cmd.Flags()
 	f.StringVar(&j.ClusterID, "cluster-id", "", "`id` that the cluster must have")
 	f.Int32SliceVar(&j.Brokers, "brokers", nil, "`ids` of all brokers of the release")
-	f.Int32SliceVar(&j.Voters, "voters", nil, "`ids` of the nodes that must be voters")
-	f.Int32SliceVar(&j.PossibleVoters, "possible-voters", nil, "`ids` of all nodes that may be voters")
+	f.Int32SliceVar(&j.Voters, "voters", nil, "`ids` of all voters of the release")
+	f.String("possible-voters", "", "has no effect") // the chart of the last release gives it
+	_ = f.MarkHidden("possible-voters")
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
-		lacksNodes := len(j.Brokers) == 0 || len(j.Voters) == 0 || len(j.PossibleVoters) == 0
-		if j.ClusterID == "" || lacksNodes {
-			return human.Usage("give --cluster-id, --brokers, --voters and --possible-voters")
+		if j.ClusterID == "" || len(j.Brokers) == 0 || len(j.Voters) == 0 {
+			return human.Usage("give --cluster-id, --brokers and --voters")
 		}
 		return command.NoArgs(cmd, args)
 	}
@@ -41,7 +41,7 @@ func newChartJobs(cmd *cobra.Command) (*chart.Jobs, *Options) {
 func newChartBeforeCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "before", Short: "Wait until a change may stop its pods, and print the brokers to drain",
-		Example: "  gregor chart before --cluster-id \"$CLUSTER_ID\" --brokers 0,1,2 --voters 0,1,2 --possible-voters 0,1,2",
+		Example: "  gregor chart before --cluster-id \"$CLUSTER_ID\" --brokers 0,1,2 --voters 0,1,2",
 	}
 	j, o := newChartJobs(cmd)
 	cmd.Flags().BoolVar(&j.RestartsBrokers, "restarts-brokers", false, "the change replaces the pods of the brokers")
@@ -63,7 +63,7 @@ func newChartBeforeCommand() *cobra.Command {
 func newChartAfterCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "after", Short: "Remove the drained and stopped nodes, and wait until the new ones have joined",
-		Example: "  gregor chart after --cluster-id \"$CLUSTER_ID\" --brokers 0,1,2 --voters 0,1,2 --possible-voters 0,1,2",
+		Example: "  gregor chart after --cluster-id \"$CLUSTER_ID\" --brokers 0,1,2 --voters 0,1,2",
 	}
 	j, o := newChartJobs(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {

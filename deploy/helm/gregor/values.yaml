@@ -22,7 +22,6 @@ brokers:
   topologySpreadConstraints: [] # such as [{topologyKey: topology.kubernetes.io/zone, whenUnsatisfiable: DoNotSchedule}]
 
 # Controllers in pods of their own, with node ids from 1000.
-# A release of chart 0.1 with more than five combined nodes keeps all its voters. Its new nodes are only brokers.
 controllers:
   replicas: 0 # with 0, the first five brokers are also controllers. Choose between 0 and more at the installation
   storage: 2Gi

@@ -446,11 +446,11 @@ console_shows() { console_request "$1" topics "${@:3}" | grep -F "$2"; }
 describes() { outside topic describe "$1" | grep -E "$2"; }
 is_tiered() { outside produce "$1" <<<record && k exec kafka-broker-0 -- find /mnt/store -name '*.log' | grep .; }
 
-# A release of the old chart gets the newer values in one upgrade.
+# A release of the last chart gets the newer values in one upgrade.
 test_extras() {
   create_namespace extras
   client=(-b "kafka.$namespace.svc.cluster.local:9092")
-  install 1 $old_chart --set 'brokers.replicas=1,config.default\.replication\.factor=1'
+  install 1 $last_chart --set 'brokers.replicas=1,config.default\.replication\.factor=1'
   step "$namespace: tiered storage, the console, topics and a service account"
   k apply --dry-run=server -f <(helm template $chart -f tests/deploy/kubernetes/all-values.yaml --set serviceMonitor.enabled=false) >/dev/null
   k create secret generic store --from-literal=AWS_ACCESS_KEY_ID=key >/dev/null
@@ -509,28 +509,6 @@ test_spread() {
   step "$namespace: zones"
   add_machine d-1 64 "$zone: d" && add_machine d-2 64 "$zone: d" && add_machine e-1 4 "$zone: e" && add_machine f-1 4 "$zone: f"
   spreads_over 'd e f'
-}
-
-# The old chart made every combined node a voter. They remain voters, and a new node does not become one.
-test_old() {
-  local before
-  create_namespace old
-  client=(-b "kafka.$namespace.svc.cluster.local:9092")
-  install 6 $old_chart --set brokers.replicas=6
-  before=$(voters)
-  roll
-  is "$before" voters
-  is broker,controller roles_of kafka-broker-5
-  lose_voter kafka-broker-5 5
-  step "$namespace: seven brokers, without --reuse-values"
-  helm get values kafka -n "$namespace" -o yaml >"$work/values.yaml"
-  upgrade --reset-values -f "$work/values.yaml" --set brokers.replicas=7
-  is broker roles_of kafka-broker-6
-  delete_all_pods
-  is broker,controller roles_of kafka-broker-5
-  is broker roles_of kafka-broker-6
-  is 6 count voters
-  read_all_and_uninstall
 }
 
 roles_of() { k exec "$1" -- sed -n 's/^process.roles=//p' /tmp/server.properties; }

@@ -1,8 +1,7 @@
 # shellcheck shell=bash
 # Tests of what the chart renders. They need no Kubernetes, so lint.sh runs them.
 chart=deploy/helm/gregor
-old_chart=tests/deploy/kubernetes/gregor-0.1.1.tgz # its releases must upgrade in place
-last_chart=tests/deploy/kubernetes/gregor-0.6.0.tgz # the last one that created users without `gregor apply`
+last_chart=tests/deploy/kubernetes/gregor-0.7.1.tgz # that of the last release, which must upgrade in place
 
 check_values() {
   helm lint --strict --quiet $chart
@@ -167,21 +166,21 @@ check_voters() {
   has '[file("voters"), file("brokers") | [scan("\n")] | length] == [5, 7]'
 }
 
-# metadata_end_with LIVEZ METRICS runs the function of start.sh against a peer with these pages. "" is an error.
+# metadata_end_with LIVEZ runs the function of start.sh against a peer with this page. "" is an error.
 metadata_end_with() {
-  LIVEZ=$1 METRICS=$2 bash <<END
-http_get() { if [[ \$2 == metrics ]]; then grep . <<<"\$METRICS"; else grep . <<<"\$LIVEZ"; fi; }
-$(sed -n '/^metadata_end()/,/^}/p' $chart/files/start.sh)
+  LIVEZ=$1 bash <<END
+set -euo pipefail
+http_get() { grep . <<<"\$LIVEZ"; }
+$(grep '^metadata_end()' $chart/files/start.sh)
 metadata_end peer
 END
 }
 
 check_peers() {
   local name=kafka_server_raftmetrics_log_end_offset
-  is 0 metadata_end_with $'ok\n'"$name 0" ''
-  is 7 metadata_end_with ok "# TYPE $name gauge"$'\n'"$name 7" # an older image
-  is '' metadata_end_with ok ''
-  is '' metadata_end_with '' ''
+  is 0 metadata_end_with $'ok\n'"$name 0"
+  is '' metadata_end_with ok
+  is '' metadata_end_with ''
 }
 
 warnings() {
@@ -204,10 +203,9 @@ identity() {
 # check_upgrade FOLDER. With --reuse-values, the new templates get the old values.yaml.
 check_upgrade() {
   local values
-  is "$(identity $last_chart)" identity $chart
-  is "$(identity $old_chart)" identity $chart --set commonLabels.a=b,podLabels.c=d
+  is "$(identity $last_chart)" identity $chart --set commonLabels.a=b,podLabels.c=d
   cp -R $chart "$1/reused"
-  helm show values $old_chart >"$1/reused/values.yaml"
+  helm show values $last_chart >"$1/reused/values.yaml"
   for values in brokers.replicas=7 backup.claim=a,backup.secret=b mirror.source=a:1,serviceMonitor.enabled=true \
     console.enabled=true,serviceAccount.create=true,tieredStorage.url=gs://a,jobs.annotations.a=b,serviceMonitor.enabled=true; do
     helm template $chart --set $values >"$1/wanted.yaml"

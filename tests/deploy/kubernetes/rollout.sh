@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # A model of the StatefulSet controller and the kubelet, because the test cluster has only one version of Kubernetes. It
 # takes the probe and its settings from the rendered chart, and runs the chart's ready.sh. Read rendered.sh first.
-: "${chart:?}" "${old_chart:?}"
+: "${chart:?}"
 
 # load_probe CHART FOLDER
 load_probe() {
@@ -11,11 +11,8 @@ load_probe() {
     "\(.periodSeconds) \(.successThreshold // 1) \(.failureThreshold // 3) \(.httpGet.path // .exec.command[1])"' <<<"${objects:?}")
   folder=$2
   jq -j 'map(.data.brokers | values)[0]' <<<"$objects" >"$folder/brokers"
-  case $kind in
-    /insyncz) probe() { in_sync 127.0.0.1; } ;;
-    /tmp/ready.sh) eval "$(jq -r 'map(.data["ready.sh"] | values)[0]' <<<"$objects" | sed -e '/^probe$/d' -e "s|/etc/gregor|$folder|")" ;;
-    *) fail "the model does not know the probe $kind" ;;
-  esac
+  [[ $kind == /tmp/ready.sh ]] || fail "the model does not know the probe $kind"
+  eval "$(jq -r 'map(.data["ready.sh"] | values)[0]' <<<"$objects" | sed -e '/^probe$/d' -e "s|/etc/gregor|$folder|")"
   in_sync() {
     local index=$INDEX
     [[ ! $1 =~ broker-([0-9]+) ]] || index=${BASH_REMATCH[1]}
@@ -110,7 +107,8 @@ check_rollouts() (
     is 'new 2,ready 4' rollout $version image_that_fails_later
   done
   # The model finds the faults of a plain /insyncz.
-  load_probe "$old_chart" "$1"
+  period=2 successes=2 failures=3
+  probe() { in_sync 127.0.0.1; }
   [[ $(rollout 1.37 bad_image_and_no_controller) == 'new 5,'*'two down'* ]] || fail 'the model lets no bad image spread'
   [[ $(rollout 1.36 lagging_lowest_node) == *'beside a lagging node'* ]] || fail 'the model stops no second node'
 )

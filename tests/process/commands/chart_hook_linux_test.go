@@ -20,7 +20,7 @@ func checkChartValues(t *testing.T, wanted string) (string, error) {
 	shared := common + "log.dirs=" + root + "/data\n"
 	files := map[string]string{
 		"gregor/server.properties": shared + wanted, "gregor/client.properties": "",
-		"gregor/brokers": first, "gregor/voters": first, "gregor/possible-voters": first,
+		"gregor/brokers": first, "gregor/voters": first,
 		"gregor-installed/server.properties": shared + wanted,
 		"gregor-installed/brokers":           first, "gregor-installed/voters": first,
 	}

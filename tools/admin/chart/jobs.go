@@ -173,7 +173,7 @@ type change struct {
 
 func (j *Jobs) changesAfter(ctx context.Context, s state) (changes []change, _ error) {
 	_, brokers := split(s.brokers, j.Brokers)
-	_, voters := split(s.voters, j.PossibleVoters)
+	_, voters := split(s.voters, j.Voters)
 	if err := probeAll(ctx, brokers, voters); err != nil {
 		return nil, err
 	}

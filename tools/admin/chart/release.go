@@ -21,8 +21,7 @@ import (
 type Release struct {
 	ClusterID string
 	Brokers   []int32
-	// Voters must be in the quorum. PossibleVoters includes them, and the further pods that chart 0.1 has made voters.
-	Voters, PossibleVoters []int32
+	Voters    []int32
 	// RestartsBrokers and RestartsControllers report whether Kubernetes will replace the pods of that StatefulSet.
 	RestartsBrokers, RestartsControllers bool
 }
@@ -87,14 +86,14 @@ func (r Release) checkClusterID(actual string) error {
 // dependsOnHealth reports whether the change restarts pods or removes voters. Any other change passes at once,
 // because it may be the fix for a sick node. Brokers that leave do not count, because they are drained first.
 func (r Release) dependsOnHealth(s state) bool {
-	_, leaving := split(s.voters, r.PossibleVoters)
+	_, leaving := split(s.voters, r.Voters)
 	return r.RestartsBrokers || r.RestartsControllers || len(leaving) > 0
 }
 
 // checkChange returns nil if Kubernetes may stop the pods that the change stops.
 func (r Release) checkChange(s state) error {
 	brokers, _ := split(s.brokers, r.Brokers)
-	voters, leaving := split(s.voters, r.PossibleVoters)
+	voters, leaving := split(s.voters, r.Voters)
 	if len(leaving) > 0 {
 		if err := checkMajority(voters, len(s.voters)); err != nil {
 			return err

@@ -59,7 +59,7 @@ func TestChangeWaitsOnlyIfAHealthyPodStops(t *testing.T) {
 		{"one of five voters leaves beside a sick one", "-++++", "-++++", 4, 4, "", ""},
 		{"half of the voters leave", "++++", "++++", 2, 2, "", "refuses: 2 of 4 controllers would stop"},
 	} {
-		r := Release{Brokers: firstIDs(c.wantedBrokers), PossibleVoters: firstIDs(c.wantedVoters),
+		r := Release{Brokers: firstIDs(c.wantedBrokers), Voters: firstIDs(c.wantedVoters),
 			RestartsBrokers: c.restarts == "brokers", RestartsControllers: c.restarts == "controllers"}
 		s := state{nodesOf(c.brokers), nodesOf(c.voters)}
 		expect(t, c.name, r.checkChange(s), c.want)

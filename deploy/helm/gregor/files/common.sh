@@ -52,9 +52,6 @@ write_keystore() {
   cmp -s /tmp/keystore.new /tmp/keystore.pem || mv /tmp/keystore.new /tmp/keystore.pem
 }
 
-# An upgrade changes these files under the running pods, so a node with an older image may restart with them.
-image_knows_chart() { gregor chart &>/dev/null; }
-
 # check_certificate HOST... fails unless the certificate has each name. A node with a wrong name would become ready,
 # because it can connect to the others, and an upgrade would go on.
 check_certificate() {
@@ -62,7 +59,6 @@ check_certificate() {
   for key in tls.key tls.crt ca.crt; do
     [[ -s /etc/gregor-tls/$key ]] || fail "add the key \"$key\" to the Secret of tls.secret"
   done
-  image_knows_chart || return 0
   gregor chart check-certificate /etc/gregor-tls/tls.crt "$@" ||
     fail "put a certificate with the alternative names $BOOTSTRAP and *.$DOMAIN into the Secret of tls.secret"
 }

@@ -42,7 +42,7 @@ check_values() {
     write_keystore
   fi
   read -r id host </etc/gregor/voters
-  if cmp -s /etc/gregor/{brokers,possible-voters}; then
+  if grep -qxF "$id $host" /etc/gregor/brokers; then
     check_node "$id" "$host" broker,controller
   else
     check_node "$id" "$host" controller
@@ -67,7 +67,8 @@ check_passwords() {
 # chart STEP FLAG...
 chart() {
   local list flags=(--cluster-id="$CLUSTER_ID")
-  for list in brokers voters possible-voters; do flags+=("--$list=$(ids $list | paste -sd,)"); done
+  for list in brokers voters; do flags+=("--$list=$(ids $list | paste -sd,)"); done
+  flags+=("--possible-voters=$(ids voters | paste -sd,)") # only the image of the last release needs it
   gregor chart "$@" "${flags[@]}"
 }
 
@@ -115,5 +116,4 @@ after() {
   apply_declared "$@"
 }
 
-image_knows_chart || fail 'refused: the image is older than this chart. Set image.tag to a newer one, or image.name to ""'
 "$@"

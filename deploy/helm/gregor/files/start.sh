@@ -5,13 +5,8 @@
 host=$POD.$DOMAIN
 : "${ROLES:?}"
 
-# metadata_end HOST prints the end offset of a node's metadata log, or nothing. /livez needs no TLS and no token. An older
-# image has the offset only in /metrics, which it cannot protect.
-metadata_end() {
-  local name=kafka_server_raftmetrics_log_end_offset page
-  page=$(http_get "$1" 'livez?verbose') || return 0
-  if [[ $page == *$name* ]]; then echo "$page"; else http_get "$1" metrics; fi | sed -n "s/^$name //p"
-}
+# metadata_end HOST prints the end offset of a node's metadata log, or nothing. /livez needs no TLS and no token.
+metadata_end() { { http_get "$1" 'livez?verbose' || true; } | sed -n 's/^kafka_server_raftmetrics_log_end_offset //p'; }
 
 # An empty volume does not show whether the cluster is new or the volume was lost, and a second quorum would split the
 # cluster. So the cluster is new only if every other node answers that it has no metadata.
@@ -30,18 +25,6 @@ cluster_is_new() {
     echo "The volume is empty. Waiting for these nodes, which may have the cluster's metadata:$silent"
     sleep 2
   done
-}
-
-# Five voters are enough, so further combined pods are only brokers. Chart 0.1 made every pod a voter, and a voter must
-# remain a controller. The quorum knows which pod is one. The volume keeps the answer for a start without a quorum.
-is_only_broker() {
-  local state mark=/var/lib/gregor/only-broker
-  if state=$(timeout 15 gregor quorum -b "$(hosts voters | sed 's/$/:9094/' | paste -sd,)" 2>/dev/null); then
-    if grep -qE "^$INDEX +(leader|follower) " <<<"$state"; then rm -f $mark; else touch $mark; fi
-  elif [[ ! -f /var/lib/gregor/data/meta.properties ]]; then
-    touch $mark
-  fi
-  [[ -f $mark ]]
 }
 
 others_serve() {
@@ -78,7 +61,7 @@ trap 'exit 1' TERM # process 1 ignores the signals that it does not handle
 [[ -f /tmp/readiness ]] || await_dns_caches # a restarted container has the same address
 cp /etc/gregor/ready.sh /tmp # a rollback changes the ConfigMap under the running pods
 echo starting >/tmp/readiness
-if [[ $ROLES == broker,controller ]] && ((INDEX >= 5)) && is_only_broker; then ROLES=broker; fi
+if [[ $ROLES == broker,controller ]] && ((INDEX >= 5)); then ROLES=broker; fi # five voters are enough
 configure $((FIRST_ID + INDEX)) "$host" "$ROLES" >/tmp/server.properties
 if [[ -d /etc/gregor-tls ]]; then
   check_certificate "$host"

@@ -100,12 +100,12 @@ client.properties: |
 {{- end }}
 
 {{/*
-The lists of nodes. A node reads them only at its start, so scaling restarts none. Of combined nodes, the first five must
-be voters. The others may be: see is_only_broker in start.sh.
+The lists of nodes. A node reads them only at its start, so scaling restarts none. Of combined nodes, the first five are
+voters.
 */}}
 {{- define "gregor.nodes" -}}
 {{- $controllers := ternary "controller" "broker" (gt (int .Values.controllers.replicas) 0) }}
-{{- range $file, $pool := dict "brokers" "broker" "voters" $controllers "possible-voters" $controllers }}
+{{- range $file, $pool := dict "brokers" "broker" "voters" $controllers }}
 {{- $count := (get $.Values (print $pool "s")).replicas }}
 {{- if and (eq $file "voters") (eq $pool "broker") }}{{ $count = min $count 5 }}{{ end }}
 {{ $file }}: |

@@ -1,6 +1,6 @@
 {{/*
-`helm upgrade --reuse-values` replaces values.yaml by that of the installed chart. So a value that is newer than chart
-0.1.1 may be missing, with its parent: write (.Values.parent).child, and let an empty value mean the default.
+`helm upgrade --reuse-values` replaces values.yaml by that of the installed chart. So a value that is newer than the
+last release may be missing, with its parent: write (.Values.parent).child, and let an empty value mean the default.
 */}}
 
 {{/* The name of the cluster. The names of all objects begin with it. */}}
