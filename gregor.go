@@ -7,8 +7,9 @@
 // This package links the SDKs of three clouds, for tiered storage. A test that needs none of them builds much faster with
 // package [gregortest], which has the same cluster.
 //
-// These two packages are the only stable Go API of the module: they are only added to. All others may change in any
-// release. Write option structs with field names, because they will get more fields.
+// These two packages are the only stable Go API of the module: a program that follows their documentation keeps
+// working, unless CHANGELOG.md gives the upgrade step. All others may change in any release. Write option structs with
+// field names, because they will get more fields.
 //
 // A node installs no signal handler and never calls os.Exit. If it finds one of its invariants broken, it ends with
 // an error where it can. Any other panic, which is a bug of gregor too, ends the process.

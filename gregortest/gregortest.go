@@ -13,7 +13,8 @@
 // The package imports no SDK of a cloud, so tiered storage works only with a folder. For S3, Google Cloud Storage or
 // Azure, also import github.com/gregorbroker/gregor. That package has the same types under the same names.
 //
-// This API is stable: it is only added to. Write option structs with field names, because they will get more fields.
+// A program that follows this documentation keeps working, unless CHANGELOG.md gives the upgrade step.
+// Write option structs with field names, because they will get more fields.
 //
 // # Limits
 //

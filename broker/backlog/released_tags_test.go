@@ -25,7 +25,7 @@ func keeps[T any](t *testing.T, tag extensions.Tag[T], number uint32, bytes stri
 	})
 }
 
-// The bytes are those of released code. Add lines, but change none.
+// A rolling upgrade needs bytes that the last release reads.
 func TestBoundPayloadsKeepTheirBytes(t *testing.T) {
 	unhex := func(text string) string {
 		b, _ := hex.DecodeString(text)

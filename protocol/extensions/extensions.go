@@ -1,5 +1,5 @@
 // Package extensions is the only table of gregor's private signals in Kafka's protocol. Apache Kafka ignores them or
-// passes them on, so that mixed clusters work. A released value never changes, and is never used for something else.
+// passes them on, so that mixed clusters work. A change must allow a rolling upgrade from the last release.
 //
 //   - A Call is an operation of its own that travels in a request of Kafka. calls.go declares them all.
 //   - A Tag or Flag is a tagged field (KIP-482). Each is declared beside its payload, in the file of its subject.

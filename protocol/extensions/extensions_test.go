@@ -46,7 +46,7 @@ const idJSON, idHex = "[1,0,0,0,0,0,0,0,0,0,0,0,0,0,0,2]", "01000000000000000000
 
 var id = ids.TopicID{1, 15: 2}
 
-// The bytes are those of released code. Add rows, but change none.
+// A rolling upgrade needs the bytes that the last release reads and writes.
 var payloads = []payload{
 	pin(RebalancesTag, 1000001, []Rebalance{{From: 1, To: 2, Reason: "r", Began: 3, Ended: 4, WaitingFor: []string{"m"}}},
 		`[{"from":1,"to":2,"reason":"r","began":3,"ended":4,"waitingFor":["m"]}]`),

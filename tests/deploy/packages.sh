@@ -216,7 +216,7 @@ expect 'files with a checksum' "$(grep -cE '\.(deb|rpm|tar\.gz)$' "$dist/checksu
 mkdir "$work/archive"
 tar -C "$work/archive" --strip-components 1 -xf "$dist"/*.tar.gz
 "$work/archive/gregor" version
-ls "$work"/archive/{LICENSE,licenses/go/LICENSE,completions/gregor.{bash,zsh,fish},deploy/systemd/gregor.service,docs/guide/systemd.md} >/dev/null
+ls "$work"/archive/{LICENSE,CHANGELOG.md,licenses/go/LICENSE,completions/gregor.{bash,zsh,fish},deploy/systemd/gregor.service,docs/guide/systemd.md} >/dev/null
 grep -rHoP --include='*.md' --exclude-dir=licenses '\]\(\K[\w./-]+(?=[#)])' "$work/archive" | while IFS=: read -r page link; do
   [[ -e ${page%/*}/$link ]] || fail "$page links to $link, which the archive lacks"
 done

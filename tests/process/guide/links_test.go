@@ -15,7 +15,7 @@ import (
 func allPages(t *testing.T) map[string]*page {
 	t.Helper()
 	pages := map[string]*page{}
-	for _, file := range []string{"README.md", "CONTRIBUTING.md", "deploy/README.md", "tests/bench/README.md", "tests/bench/RESULTS.md"} {
+	for _, file := range []string{"README.md", "CHANGELOG.md", "CONTRIBUTING.md", "deploy/README.md", "tests/bench/README.md", "tests/bench/RESULTS.md"} {
 		pages[file] = readPage(t, file)
 	}
 	err := fs.WalkDir(os.DirFS(root), "docs", func(file string, _ fs.DirEntry, err error) error {

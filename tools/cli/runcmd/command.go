@@ -62,7 +62,7 @@ Without a command, it prints the addresses as one line of JSON, and answers requ
 The first line has the fields bootstrapServers and schemaRegistryUrl, and with --tls also caFile.
 Each request gets one line, in order, such as {} or {"error":"..."}. A wait fails after a minute.
 The cluster also ends with the parent process, or at SIGTERM. The standard error is closed when the
-data is deleted. Later versions only add requests and fields, but may reword errors.`,
+data is deleted. Later versions may add requests and fields, and reword errors.`,
 		Example: `  gregor run -- pytest
   gregor run --apply cluster.yaml -- pytest
   gregor run --nodes 3 --topic orders:6 -- ./gradlew test`,
