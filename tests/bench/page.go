@@ -15,7 +15,7 @@ import (
 //go:embed page.md
 var pageText string
 
-// reportText is the same for the file with all results and their goals.
+// reportText is the same for the file with all results.
 //
 //go:embed report.md
 var reportText string
@@ -29,7 +29,7 @@ const pageFile, reportFile = "docs/reference/benchmarks.md", "tests/bench/RESULT
 const figuresBegin, figuresEnd = "<!-- figures: go run ./tests/bench -render -->\n", "<!-- end of figures -->\n"
 
 // publish adds a run, which may be nil, to publishedFile. It then writes the page, its charts, the report and the figures
-// of README.md, and prints what needs a person's attention.
+// of README.md, and prints the missed goals and whatever else needs a person's attention.
 func publish(root string, latest *results) error {
 	readme, err := os.ReadFile(filepath.Join(root, "README.md"))
 	if err != nil {
@@ -46,7 +46,7 @@ func publish(root string, latest *results) error {
 		}
 	}
 	rs, causes := all.merged(), parseCauses(causesText)
-	files, err := rendered(rs, causes, string(readme))
+	files, err := rendered(rs, string(readme))
 	if err != nil {
 		return err
 	}
@@ -55,6 +55,7 @@ func publish(root string, latest *results) error {
 			return err
 		}
 	}
+	fmt.Print("\n", missedGoals(rs, causes))
 	for _, line := range remarks(rs, causes) {
 		fmt.Fprintln(os.Stderr, "bench:", line)
 	}
@@ -62,11 +63,11 @@ func publish(root string, latest *results) error {
 }
 
 // rendered returns the text of each file, by its path from the root.
-func rendered(rs *results, causes map[string]string, readme string) (map[string]string, error) {
+func rendered(rs *results, readme string) (map[string]string, error) {
 	files := map[string]string{}
 	for file, template := range map[string]string{pageFile: pageText, reportFile: reportText} {
 		for line := range strings.Lines(template) {
-			text, err := pageLine(rs, causes, line)
+			text, err := pageLine(rs, line)
 			if err != nil {
 				return nil, err
 			}
@@ -85,7 +86,7 @@ func rendered(rs *results, causes map[string]string, readme string) (map[string]
 	return files, nil
 }
 
-func pageLine(rs *results, causes map[string]string, line string) (string, error) {
+func pageLine(rs *results, line string) (string, error) {
 	if !strings.HasPrefix(line, "@") {
 		return line, nil
 	}
@@ -94,13 +95,11 @@ func pageLine(rs *results, causes map[string]string, line string) (string, error
 	case "@setup":
 		return rs.runs.table(), nil
 	case "@table":
-		return table(rs, slices.DeleteFunc(measurements(), func(m measurement) bool { return m.subject != argument })), nil
+		return tableOf(rs, slices.DeleteFunc(measurements(), func(m measurement) bool { return m.subject != argument }), false), nil
 	case "@rows":
 		return selection(rs, argument)
 	case "@kafka-wins":
 		return kafkaWins(rs), nil
-	case "@missed":
-		return missedGoals(rs, causes), nil
 	case "@old-table":
 		return oldTable(rs), nil
 	case "@absent":
@@ -168,7 +167,7 @@ func remarks(rs *results, causes map[string]string) (out []string) {
 	for _, m := range measurements() {
 		switch goals := missedBy(rs, m); {
 		case len(goals) > 0 && causes[m.name] == "":
-			out = append(out, fmt.Sprintf("%s has %s, and no cause: add it to tests/bench/causes.txt, and run with -render", m.name, goals[0]))
+			out = append(out, fmt.Sprintf("%s has %s, and no cause: add it to tests/bench/causes.txt", m.name, goals[0]))
 		case len(goals) == 0 && causes[m.name] != "" && len(rs.series(m.name, gregor).Rounds) > 0:
 			out = append(out, m.name+" has missed no goal: remove its cause from tests/bench/causes.txt")
 		}

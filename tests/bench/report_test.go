@@ -122,7 +122,7 @@ func completeRun(t *testing.T) map[string]string {
 			rs.with(m.name, kafka, r.figure, 1, 2, 3).with(m.name, gregor, r.figure, 1, 2, 3)
 		}
 	}
-	files, err := rendered(runs{rs}.merged(), nil, "# Title\n"+figuresBegin+"old\n"+figuresEnd+"text\n")
+	files, err := rendered(runs{rs}.merged(), "# Title\n"+figuresBegin+"old\n"+figuresEnd+"text\n")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -216,7 +216,7 @@ func TestPagesShowThePublishedFigures(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	files, err := rendered(all.merged(), parseCauses(causesText), read("README.md"))
+	files, err := rendered(all.merged(), read("README.md"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -100,10 +100,17 @@ func (rs *results) medians(m measurement, r row) figures {
 	return f
 }
 
-const tableHead = "| work | Apache Kafka | gregor | gregor ÷ Kafka | floor | goal | name |\n|---|---:|---:|---:|---:|---|---|\n"
+// table returns the rows of those measurements that were made, with their goals, or "". The tool prints it.
+func table(rs *results, of []measurement) string { return tableOf(rs, of, true) }
 
-// table returns the rows of those measurements that were made, or "".
-func table(rs *results, of []measurement) (text string) {
+// tableOf has a column for the goals only if withGoals is set.
+func tableOf(rs *results, of []measurement, withGoals bool) (text string) {
+	line := func(figures, goals, name string) string {
+		if withGoals {
+			figures += " | " + goals
+		}
+		return "| " + figures + " | " + name + " |\n"
+	}
 	for _, m := range of {
 		if !rs.has(m.name) {
 			continue
@@ -117,14 +124,15 @@ func table(rs *results, of []measurement) (text string) {
 			if i == 0 {
 				name = "`" + m.name + "`"
 			}
-			text += fmt.Sprintf("| %s (%s) | %s | %s | %s | %s | %s | %s |\n", r.what, r.unit, rs.cell(m, i, kafka), rs.cell(m, i, gregor),
-				number(medians[gregor]/medians[kafka], 2), rs.cell(m, i, floor), strings.Join(goals, "; "), name)
+			figures := fmt.Sprintf("%s (%s) | %s | %s | %s | %s", r.what, r.unit, rs.cell(m, i, kafka), rs.cell(m, i, gregor),
+				number(medians[gregor]/medians[kafka], 2), rs.cell(m, i, floor))
+			text += line(figures, strings.Join(goals, "; "), name)
 		}
 	}
 	if text == "" {
 		return ""
 	}
-	return tableHead + text
+	return line("work | Apache Kafka | gregor | gregor ÷ Kafka | floor", "goal", "name") + line("--- | ---: | ---: | ---: | ---:", "---", "---") + text
 }
 
 // cell returns the median and the spread of a measurement's i-th row. Its first row also has the error.
