@@ -142,18 +142,28 @@ func (l *Sessions) timeout(b *image.Broker) int64 {
 	return l.sessionMs
 }
 
-// Backdate lets a short session of the broker b, which may be nil, count from before this controller's election. The controller
-// in b's node has last answered this node at the time `fetched`, and may have answered heartbeats for two idle intervals more.
-// Its interval may be longer than this controller's maxIdle, if it has a longer gregor.failure.timeout.ms.
-// A lease ends a quarter of the timeout before its session, and the broker keeps another quarter to reach this controller.
+// Backdate lets the session of broker b begin before this controller's election, so that the death of the former active
+// controller's node costs one timeout instead of two. b is the broker in that node, or nil. `fetched` is the time at which
+// that node last answered this node's Fetch, and maxIdle is this controller's interval of NoOp records, both in ms.
+// It must be called directly after NewSessions, and changes only a session that gregor.failure.timeout.ms has shortened.
+//
+// Rules, with q as a quarter of the session timeout:
+//  1. The session does not end before the broker's lease, or two leaders could serve clients. The former controller has
+//     answered its last heartbeat at most two idle intervals after `fetched` (active.core.requestWithin), and a lease
+//     lasts 3q (authority.NewTimes). So the session begins at most q before that answer.
+//  2. The former controller's interval may be longer than maxIdle. The broker asks for a longer session if the interval
+//     exceeds the one that its timeout implies (broker.askedSession), so the longer of these two is enough.
+//  3. A broker that is alive has q to reach this controller. So the session begins at most 3q before the election.
+//  4. The session never begins later than without this call.
 func (l *Sessions) Backdate(b *image.Broker, fetched, maxIdle int64) {
 	if b == nil || b.Fenced || l.timeout(b) == l.sessionMs {
 		return
 	}
 	s, quarter := l.brokers[b.ID], l.timeout(b)/4
 	expected := configs.ExpectedMetadataIdle(time.Duration(l.timeout(b)) * time.Millisecond)
-	answered := fetched + 2*max(maxIdle, expected.Milliseconds())
-	s.contact = min(s.contact, max(answered-quarter, s.contact-3*quarter))
+	lastAnswer := fetched + 2*max(maxIdle, expected.Milliseconds())
+	elected := s.contact
+	s.contact = min(elected, max(lastAnswer-quarter, elected-3*quarter))
 }
 
 // Renew extends a broker's session. It is called before the decision on the broker's heartbeat.
