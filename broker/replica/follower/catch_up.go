@@ -1,10 +1,6 @@
 package follower
 
-import (
-	"time"
-
-	"github.com/gregorbroker/gregor/protocol/ids"
-)
+import "github.com/gregorbroker/gregor/protocol/ids"
 
 // A replica that is below the leader's high watermark copies old records, and no producer waits for it. In one response with
 // the replicas in sync, it would make their producers wait for the leader's disk and for the link. So it moves to a catch-up
@@ -43,26 +39,4 @@ func (f *fetcher) learnLag(fp *fetchedPartition, highWatermark ids.Offset) (move
 	fp.lagUnknown = false
 	f.named[fp.key] = fp // with the usual limit of bytes
 	return f.moveIfDue(fp, highWatermark)
-}
-
-const (
-	// catchUpTransfer is the time for which one response of a catch-up fetcher may fill the link. If the link has one queue
-	// for all connections, the replicas in sync wait that long.
-	catchUpTransfer = 10 * time.Millisecond
-	// catchUpFarRoundTrip is the round trip from which such responses would leave the link idle for too long. The
-	// fetcher then uses a stream without that limit.
-	catchUpFarRoundTrip = 3 * time.Millisecond
-	minCatchUpBytes     = 64 << 10
-	maxCatchUpBytes     = 1 << 29
-)
-
-// nextCatchUpLimit returns the limit of bytes for the next response, after a response with the given bytes has taken
-// `transfer` from its first to its last byte. The limit changes by a factor of at most two, because one time may be an outlier.
-func nextCatchUpLimit(limit, bytes int, transfer time.Duration) int {
-	saysLittle := transfer <= catchUpTransfer && bytes < limit/2
-	if saysLittle {
-		return limit
-	}
-	fitting := int64(bytes) * int64(catchUpTransfer) / int64(max(transfer, 1))
-	return int(max(min(fitting, 2*int64(limit), maxCatchUpBytes), int64(limit)/2, minCatchUpBytes))
 }

@@ -15,7 +15,7 @@ import (
 // fetch session, and are handled in the background.
 const (
 	maxColdPerRequest = 64
-	// openParallel is the number of logs that a fetcher opens in parallel. Opening mostly waits for reads of the disk.
+	// openParallel is the number of logs that the fetchers of one leader and disk open in parallel. Opening mostly waits for reads of the disk.
 	openParallel = 16
 )
 
@@ -69,7 +69,7 @@ func (f *fetcher) startCold(done func()) {
 			if f.m.Context.Err() != nil {
 				return
 			}
-			runCold(some)
+			f.runCold(some)
 			f.mu.Lock()
 			f.warmed = append(f.warmed, some...)
 			f.mu.Unlock()
@@ -79,14 +79,14 @@ func (f *fetcher) startCold(done func()) {
 	})
 }
 
-func runCold(jobs []coldJob) {
+func (f *fetcher) runCold(jobs []coldJob) {
 	var closed []*fetchedPartition
 	for _, j := range jobs {
 		if j.records == nil && !j.fp.Removed.Load() {
 			closed = append(closed, j.fp)
 		}
 	}
-	openTogether(closed)
+	f.openTogether(closed)
 	for i, j := range jobs {
 		switch {
 		case j.fp.Removed.Load():
@@ -134,17 +134,18 @@ func (f *fetcher) openLogs(named []*fetchedPartition) []*fetchedPartition {
 		return false
 	})
 	f.cold.steps = 0
-	openTogether(closed)
+	f.openTogether(closed)
 	return named
 }
 
 // openTogether opens logs in parallel if there are many.
-func openTogether(closed []*fetchedPartition) {
-	if len(closed) < 2*openParallel {
+func (f *fetcher) openTogether(closed []*fetchedPartition) {
+	parallel := openParallel / int(f.m.perLeader.Load())
+	if parallel < 2 || len(closed) < 2*parallel {
 		return
 	}
 	var all sync.WaitGroup
-	for share := range slices.Chunk(closed, len(closed)/openParallel) {
+	for share := range slices.Chunk(closed, len(closed)/parallel) {
 		all.Go(func() {
 			for _, fp := range share {
 				_, _ = fp.Open() // BeginFollowing tries again and reports the error

@@ -9,6 +9,10 @@ import (
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 )
 
+// connectionsPerFetcher is the room in a limit of connections that each fetcher requires. With its catch-up fetcher it then takes
+// an eighth of the limit. The leader probably has the same limits, and Apache Kafka counts fetchers for all of them.
+const connectionsPerFetcher = 16
+
 // fetchersPerLeader returns the number of fetchers for each leader and disk. Unless num.replica.fetchers is set, the
 // other brokers and the disks share the machine's fetchers. So a large cluster has one connection for each.
 func fetchersPerLeader(v *configs.Values, ofMachine, brokers, disks int) uint32 {
@@ -19,7 +23,8 @@ func fetchersPerLeader(v *configs.Values, ofMachine, brokers, disks int) uint32 
 	if shares <= 0 {
 		return 1
 	}
-	return uint32(max((ofMachine+shares-1)/shares, 1))
+	allowed := min(int(v.Int(prop.MaxConnectionsPerIP))/disks, int(v.Int(prop.MaxConnections))/shares) / connectionsPerFetcher
+	return uint32(max(min((ofMachine+shares-1)/shares, allowed), 1))
 }
 
 // Resize distributes the partitions again if the configuration or the registered brokers ask for another number of

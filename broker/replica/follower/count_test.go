@@ -55,6 +55,18 @@ func TestFetchersPerLeader(t *testing.T) {
 	}
 }
 
+func TestFetchersLeaveRoomInLimitsOfConnections(t *testing.T) {
+	unset := newWorld(t).fetchers.Config()
+	for _, x := range []struct {
+		key, value string
+		want       uint32
+	}{{"max.connections.per.ip", "10", 1}, {"max.connections.per.ip", "64", 4}, {"max.connections.per.ip", "1000", 8}, {"max.connections", "64", 2}} {
+		if got := fetchersPerLeader(unset.Overlay(map[string]string{x.key: x.value}), 16, 3, 1); got != x.want {
+			t.Errorf("%+v: %d fetchers", x, got)
+		}
+	}
+}
+
 func TestPartitionsOfOneLeaderUseAllFetchers(t *testing.T) {
 	const fetchers, each = 6, 20
 	for brokers := int32(2); brokers <= 12; brokers++ {

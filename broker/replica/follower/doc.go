@@ -8,6 +8,7 @@
 //	fetcher.go          builds Fetch requests and handles their responses
 //	backoff.go          delays a partition after an error
 //	catch_up.go         moves replicas that are behind to fetchers of their own
+//	shared_link.go      limits what those fetchers together put on the link to a leader
 //	cold.go             opens and creates the files of many partitions beside these requests
 //	flush.go, starts.go make records, truncations and log starts durable before a request reports them
 //	quota.go            keeps throttled partitions out of these requests

@@ -35,12 +35,16 @@ func newLinkEstimate(now int64, responseTime time.Duration) linkEstimate {
 	return linkEstimate{fastest: [2]time.Duration{responseTime, responseTime}, fastestAt: now}
 }
 
-// observe records a response with the given bytes of records.
+// observe records the time of a response with the given bytes of records.
 func (e *linkEstimate) observe(now int64, responseTime time.Duration, bytes int) {
 	if bytes > 0 && now-e.fastestAt >= roundTripPeriodMs {
 		e.fastest, e.fastestAt, e.unmeasured = [2]time.Duration{responseTime, e.fastest[0]}, now, true
 	}
 	e.fastest[0] = min(e.fastest[0], responseTime)
+}
+
+// count records the bytes of records in a response.
+func (e *linkEstimate) count(now int64, bytes int) {
 	if periods := (now - e.bytesAt) / ratePeriodMs; periods > 0 {
 		e.bytes, e.bytesAt = [2]int{0, e.bytes[0] / int(periods)}, now
 	}
@@ -49,6 +53,16 @@ func (e *linkEstimate) observe(now int64, responseTime time.Duration, bytes int)
 
 func (e *linkEstimate) roundTrip() time.Duration { return min(e.fastest[0], e.fastest[1]) }
 
-func (e *linkEstimate) flow(handled int) extensions.Flow {
-	return extensions.Flow{Handled: handled, AheadBytes: max(e.bytes[0]+e.bytes[1], minAheadBytes), Gap: min(e.roundTrip()/responsesPerRoundTrip, maxGap)}
+func (e *linkEstimate) recentBytes() int { return e.bytes[0] + e.bytes[1] }
+
+// flow returns the flow control of a stream that shares minAheadBytes with those of other fetchers.
+func (e *linkEstimate) flow(handled, fetchers int) extensions.Flow {
+	ahead := max(e.recentBytes(), minAheadBytes/fetchers)
+	return extensions.Flow{Handled: handled, AheadBytes: ahead, Gap: min(e.roundTrip()/responsesPerRoundTrip, maxGap)}
+}
+
+// responseBytes divides the configured limit of a response among some fetchers. A fetcher gets more only if its link has
+// recently delivered more, so that a long and fast link stays full.
+func (e *linkEstimate) responseBytes(configured int32, fetchers int) int32 {
+	return int32(min(max(int(configured)/fetchers, e.recentBytes()), int(configured)))
 }

@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
+	"sync/atomic"
 	"time"
 
 	"github.com/gregorbroker/gregor/broker/replica"
@@ -20,21 +22,23 @@ import (
 // fetchLoop sends the requests of a fetcher, from one goroutine.
 type fetchLoop struct {
 	*fetcher
-	ctx          context.Context
-	cancel       context.CancelFunc
-	wake         chan struct{} // capacity 1
-	link         linkEstimate
-	outage       outage
-	load         fetcherLoad
-	sentAt       int64 // when the latest request or attempt to connect began, in ms
-	catchUpLimit int   // bytes of the next response of a catch-up fetcher
+	ctx      context.Context
+	cancel   context.CancelFunc
+	wake     chan struct{} // capacity 1
+	link     linkEstimate
+	shortest atomic.Int64 // response time of the connection, in ns; see sharedLink.roundTrip
+	outage   outage
+	load     fetcherLoad
+	sentAt   int64    // when the latest request or attempt to connect began, in ms
+	shared   linkUser // only in a catch-up fetcher
 
 	peerMu bubble.Mutex
 	peer   replica.Peer // nil while there is no connection
 }
 
 func newFetchLoop(m *Manager, leader ids.NodeID) *fetchLoop {
-	l := &fetchLoop{fetcher: newFetcher(m, leader), wake: make(chan struct{}, 1), catchUpLimit: minCatchUpBytes}
+	l := &fetchLoop{fetcher: newFetcher(m, leader), wake: make(chan struct{}, 1)}
+	l.shortest.Store(math.MaxInt64)
 	l.load.begin(m.Tasks.Now())
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	return l
@@ -113,6 +117,9 @@ func (l *fetchLoop) prepare() (*kmsg.FetchRequest, time.Duration) {
 	if req != nil && l.link.unmeasured {
 		req.MaxWaitMillis, l.link.unmeasured = 0, false
 	}
+	if req != nil && l.catchUp {
+		req.MaxBytes = l.link.responseBytes(req.MaxBytes, l.shared.fetcherCount())
+	}
 	l.saveStarts(l.wakeUp)
 	l.startCold(l.wakeUp)
 	l.sentAt = l.m.Monotonic()
@@ -152,6 +159,8 @@ func (l *fetchLoop) connect() (replica.Peer, error) {
 	l.link, l.stream.used = linkEstimate{}, false
 	if x := l.streamer(); x != nil {
 		l.link = newLinkEstimate(l.m.Monotonic(), x.ResponseTime())
+		l.shortest.Store(math.MaxInt64)
+		l.observeShortest(x.ResponseTime())
 	}
 	return peer, nil
 }
@@ -168,23 +177,13 @@ func (l *fetchLoop) exchange(req *kmsg.FetchRequest) error {
 	if err != nil {
 		return err
 	}
-	// Apache Kafka reads its disk during the transfer, so that time would say nothing about the link.
-	x := l.streamer()
-	sharesLink := l.catchUp && x != nil
-	if sharesLink {
-		req.MaxBytes = min(req.MaxBytes, int32(l.catchUpLimit))
-	}
-	resp, err := peer.Do(l.ctx, req)
+	resp, err := l.fetch(peer, req)
 	if err != nil {
 		return err
 	}
 	fetched, ok := resp.(*kmsg.FetchResponse)
 	if !ok {
 		return errors.New("fetch: the response has the wrong type")
-	}
-	if sharesLink {
-		_, bytes := measure(fetched)
-		l.catchUpLimit = nextCatchUpLimit(l.catchUpLimit, bytes, x.TransferTime())
 	}
 	if transferred, ok := peer.(*conn.Exchange); ok {
 		l.load.add(transferred.TransferTime())
@@ -195,6 +194,19 @@ func (l *fetchLoop) exchange(req *kmsg.FetchRequest) error {
 		l.m.Log.Debug("The leader refused the fetch session; starting a new one", zap.Int32("leader", int32(l.leader)), zap.Error(err))
 	}
 	return l.resolve(l.ctx, peer)
+}
+
+// fetch sends a request and waits for its response.
+func (l *fetchLoop) fetch(peer replica.Peer, req *kmsg.FetchRequest) (kmsg.Response, error) {
+	// Apache Kafka reads its disk during the transfer, so that time would say nothing about the link.
+	x := l.streamer()
+	if !l.catchUp || x == nil {
+		return peer.Do(l.ctx, req)
+	}
+	if pause := l.shared.pause(); pause > 0 {
+		l.sleep(pause)
+	}
+	return l.shared.fetch(l.ctx, x, req)
 }
 
 // resolve asks the leader where the partitions continue whose fetch offset it does not have.

@@ -3,6 +3,7 @@ package follower
 import (
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/gregorbroker/gregor/broker/replica"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
@@ -28,6 +29,7 @@ type Manager struct {
 	mu          sync.Mutex // guards the fields below; locked before fetcher.mu
 	loops       map[fetcherID]*fetchLoop
 	assignments map[*replica.Partition]fetcherID
+	links       map[ids.NodeID]*sharedLink // of the leaders that have catch-up fetchers
 	closed      bool
 }
 
@@ -35,7 +37,7 @@ type Manager struct {
 // Each leader gets at least one.
 func New(h replica.Host, ofMachine int) *Manager {
 	m := &Manager{Host: h, ofMachine: ofMachine,
-		loops: map[fetcherID]*fetchLoop{}, assignments: map[*replica.Partition]fetcherID{}}
+		loops: map[fetcherID]*fetchLoop{}, assignments: map[*replica.Partition]fetcherID{}, links: map[ids.NodeID]*sharedLink{}}
 	m.perLeader.Store(fetchersPerLeader(h.Config(), 0, 0, 0))
 	return m
 }
@@ -87,6 +89,9 @@ func (m *Manager) removeLocked(p *replica.Partition) {
 	delete(m.assignments, p)
 	if l := m.loops[id]; l.remove(p) {
 		delete(m.loops, id)
+		if id.catchUp && l.shared.addFetchers(-1) == 0 {
+			delete(m.links, id.leader)
+		}
 		l.cancel()
 	} else if l.connected() { // otherwise each partition of a dead leader would cause an attempt to reach it
 		l.wakeUp()
@@ -98,12 +103,30 @@ func (m *Manager) assignLocked(p *replica.Partition, id fetcherID) *fetchLoop {
 	l := m.loops[id]
 	if l == nil {
 		l = newFetchLoop(m, id.leader)
-		l.catchUp = id.catchUp
+		if id.catchUp {
+			l.catchUp, l.shared.sharedLink = true, m.joinLinkLocked(id.leader)
+		}
 		m.loops[id] = l
 		m.Go(l.run)
 	}
 	m.assignments[p] = id
 	return l
+}
+
+// joinLinkLocked adds a catch-up fetcher to the link of a leader.
+func (m *Manager) joinLinkLocked(leader ids.NodeID) *sharedLink {
+	link := m.links[leader]
+	if link == nil {
+		link = newSharedLink()
+		m.links[leader] = link
+	}
+	link.addFetchers(1)
+	for id, l := range m.loops {
+		if id.leader == leader {
+			link.observe(time.Duration(l.shortest.Load()))
+		}
+	}
+	return link
 }
 
 // Restart makes p's fetcher read the positions of the log again.

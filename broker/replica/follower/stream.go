@@ -3,6 +3,7 @@ package follower
 import (
 	"context"
 	"io"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -99,16 +100,26 @@ func (l *fetchLoop) streamer() *conn.Exchange {
 
 // observe updates the estimate of the link after a response.
 func (l *fetchLoop) observe(resp *kmsg.FetchResponse) {
+	now := l.m.Monotonic()
+	_, bytes := measure(resp)
+	l.link.count(now, bytes)
 	if x := l.streamer(); x != nil {
-		_, bytes := measure(resp)
-		l.link.observe(l.m.Monotonic(), x.ResponseTime(), bytes)
+		l.link.observe(now, x.ResponseTime(), bytes)
+		l.observeShortest(x.ResponseTime())
+	}
+}
+
+func (l *fetchLoop) observeShortest(responseTime time.Duration) {
+	l.shortest.Store(min(l.shortest.Load(), int64(responseTime)))
+	if l.catchUp {
+		l.shared.observe(responseTime)
 	}
 }
 
 // isFar reports whether the link is long enough for a stream.
 func (l *fetchLoop) isFar() bool {
 	if l.catchUp {
-		return l.link.roundTrip() >= catchUpFarRoundTrip
+		return l.shared.isFar()
 	}
 	return l.link.roundTrip() >= farRoundTrip
 }
@@ -156,7 +167,11 @@ func (l *fetchLoop) streamStep(s *conn.Stream, req *kmsg.FetchRequest, handled i
 			wake = nil
 		}
 	}
-	extensions.StreamTag.Set(&req.UnknownTags, l.link.flow(handled))
+	fetchers := 1
+	if l.catchUp {
+		fetchers = l.shared.fetcherCount()
+	}
+	extensions.StreamTag.Set(&req.UnknownTags, l.link.flow(handled, fetchers))
 	l.nextEpoch(l.session)
 	err := s.Send(req)
 	if err == nil {
