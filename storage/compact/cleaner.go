@@ -78,8 +78,10 @@ const damagePauseMs = 1000
 // CleanOne compacts one log: of the logs that exceed min.cleanable.dirty.ratio or
 // max.compaction.lag.ms, it chooses the log with the largest dirty ratio. It returns false if there is
 // no such log, or if the log must be tried again later. The first argument is the current time in ms.
-// The second argument limits the share of the time in which this goroutine works; it may be nil.
+// The second argument limits the CPU time of this goroutine; it may be nil.
 func (c *Cleaner) CleanOne(now int64, share *throttle.DutyCycle) bool {
+	share.Begin()
+	defer share.End()
 	best, ok := c.take(now)
 	if !ok {
 		return false

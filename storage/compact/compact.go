@@ -31,7 +31,6 @@ import (
 	"io"
 	"io/fs"
 	"math"
-	"time"
 
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -64,7 +63,7 @@ type Options struct {
 	// Buffer is the size of each read and write, in bytes; 0 means 1 MiB. A larger batch is read whole.
 	Buffer   int
 	Throttle *throttle.Throttle  // may be nil
-	Share    *throttle.DutyCycle // limits the share of the time in which the cleaning works; may be nil
+	Share    *throttle.DutyCycle // limits the CPU time of the cleaning, between its Begin and End; may be nil
 	// Stopped is called before every batch, see Cleaner; may be nil.
 	Stopped func() bool
 }
@@ -201,7 +200,7 @@ func (c *cleaner) each(base ids.Offset, f func(h *segment.Header, v batch.View) 
 	if err != nil {
 		return err
 	}
-	r := segment.NewReader(timedReads{file, c.o.Share}, 0, size, c.in)
+	r := segment.NewReader(file, 0, size, c.in)
 	r.ReadAhead = c.o.Buffer
 	defer func() { c.in = r.Buffer() }()
 	for {
@@ -219,19 +218,6 @@ func (c *cleaner) each(base ids.Offset, f func(h *segment.Header, v batch.View) 
 			return err
 		}
 	}
-}
-
-// timedReads keeps the waits for a slow disk out of the cleaner's share of the CPU. The disk would be idle during pauses for them.
-type timedReads struct {
-	segment.Source
-	share *throttle.DutyCycle
-}
-
-func (r timedReads) ReadAt(p []byte, off int64) (int, error) {
-	began := time.Now()
-	n, err := r.Source.ReadAt(p, off)
-	r.share.Waited(time.Since(began))
-	return n, err
 }
 
 var errFull = errors.New("the key map is full")

@@ -1,15 +1,19 @@
 package throttle
 
-import "time"
+import (
+	"runtime"
+	"sync/atomic"
+	"time"
+)
 
-// DutyCycle limits the share of the time that a background worker uses. The worker works for a short
-// time and then pauses, so that other work does not have to wait long. If the worker waits during its
-// work, for example for a sync, this time counts as work, unless the worker calls Waited.
+// DutyCycle limits the share of a core that a background worker uses. The worker works for a short
+// time and then pauses, so that other work does not have to wait long. Only CPU time counts as work. A wait during
+// the work, for example for a sync, counts as a part of the next pause.
 //
 // If there is little other work, the worker pauses only for a CPU limit. If it needs a long time to finish its work,
 // its pauses become shorter (HalvePauseAfter, halveLimitAfter). Only one goroutine may use a DutyCycle.
 type DutyCycle struct {
-	// WorkTime is the time for which the worker works before it pauses. The pause is PauseFactor times as
+	// WorkTime is the CPU time for which the worker works before it pauses. The pause is PauseFactor times as
 	// long as the work before it.
 	WorkTime    time.Duration
 	PauseFactor int
@@ -23,18 +27,25 @@ type DutyCycle struct {
 	// LimitFactor is like PauseFactor, but applies without other work too: a worker that has used up the CPU limit of
 	// its process delays the work that arrives later. The longer of the two pauses counts.
 	LimitFactor float64
+	// Working counts the workers of the process that are between Begin and End. They share the part of the CPU limit
+	// that LimitFactor gives to one. May be nil.
+	Working *atomic.Int32
 	// Pause waits for the given time. It returns false if the worker must end.
 	Pause func(time.Duration) bool
 
-	busySince    time.Time // when the worker last had nothing to do
-	workingSince time.Time // when the worker began to work after its last pause
-	count        int64     // a value of OtherWork
+	busySince    time.Time     // when the worker last had nothing to do
+	workingSince time.Time     // when the worker began to work after its last pause
+	worked       time.Duration // CPU time since then, up to the latest reading of the clock
+	readAt       time.Time     // of that reading
+	reading      time.Duration
+	clock        func() time.Duration // replaces threadTime in tests
+	count        int64                // a value of OtherWork
 	countedAt    time.Time
 	exceededAt   time.Time // when the other work last exceeded SpareRate
 }
 
 const (
-	// maxPause is the longest pause. It matters if a slow disk has delayed the worker.
+	// maxPause is the longest pause. It matters after a long piece of work.
 	maxPause = time.Second
 	// halveLimitAfter is HalvePauseAfter for LimitFactor. It is long, because the first halving nearly uses up the
 	// limit, and so must not happen in ordinary work.
@@ -43,56 +54,91 @@ const (
 	ratePeriod = 50 * time.Millisecond
 )
 
+// Begin is called before the work, and End after it, by the same goroutine. In between, the goroutine changes its thread
+// only in pauses, because the system measures the CPU time of threads. All methods accept a nil DutyCycle, which never pauses.
+func (s *DutyCycle) Begin() {
+	if s == nil {
+		return
+	}
+	if s.busySince.IsZero() {
+		s.busySince, s.workingSince, s.worked = time.Now(), time.Now(), 0
+	}
+	if s.Working != nil {
+		s.Working.Add(1)
+	}
+	s.bindThread()
+}
+
+// End keeps the CPU time since the last pause, which counts for the first pause after the next Begin.
+func (s *DutyCycle) End() {
+	if s == nil {
+		return
+	}
+	s.addWork(time.Now())
+	runtime.UnlockOSThread()
+	if s.Working != nil {
+		s.Working.Add(-1)
+	}
+}
+
 // Step must be called between small pieces of work. When WorkTime is used up, Step pauses the worker
-// before it returns. It returns false if the worker must end. If the DutyCycle is nil, Step never
-// pauses.
+// before it returns. It returns false if the worker must end.
 func (s *DutyCycle) Step() bool {
 	if s == nil {
 		return true
 	}
-	rest := s.due(time.Now())
-	if rest == 0 {
+	now := time.Now()
+	if s.worked+now.Sub(s.readAt) < s.WorkTime { // saves the system call for the CPU time
 		return true
 	}
-	going := s.Pause(rest)
-	s.workingSince = time.Now()
-	return going
-}
-
-// Waited records that the worker has just waited for some time without using the CPU. If that was as long as a pause, it
-// replaces the next one.
-func (s *DutyCycle) Waited(d time.Duration) {
-	if s != nil && float64(d) >= float64(s.WorkTime)*max(float64(s.PauseFactor), s.LimitFactor) {
-		s.workingSince = time.Now()
+	s.addWork(now)
+	if s.worked < s.WorkTime {
+		return true
 	}
+	going := true
+	if rest := s.due(now); rest > 0 {
+		runtime.UnlockOSThread() // waking a locked goroutine needs a switch between two threads
+		going = s.Pause(rest)
+		s.bindThread()
+	}
+	s.workingSince, s.worked = s.readAt, 0
+	return going
 }
 
 // Done records that the worker has nothing to do.
 func (s *DutyCycle) Done() {
 	if s != nil {
-		s.busySince, s.workingSince = time.Time{}, time.Time{}
+		s.busySince = time.Time{}
 	}
 }
 
-// due returns how long the worker must pause now. The first call starts the measurement of the working
-// time.
+func (s *DutyCycle) bindThread() {
+	runtime.LockOSThread()
+	if s.clock == nil {
+		s.clock = threadTime
+	}
+	s.readAt, s.reading = time.Now(), s.clock()
+}
+
+// addWork adds the CPU time since the latest reading of the clock. That is at most the elapsed time, also if time is virtual.
+func (s *DutyCycle) addWork(now time.Time) {
+	reading := s.clock()
+	s.worked += min(reading-s.reading, now.Sub(s.readAt))
+	s.readAt, s.reading = now, reading
+}
+
+// due returns how long the worker must pause now. The result may be negative.
 func (s *DutyCycle) due(now time.Time) time.Duration {
-	if s.busySince.IsZero() {
-		s.busySince, s.workingSince = now, now
+	busy, limitFactor := now.Sub(s.busySince), s.LimitFactor
+	if limitFactor > 0 && s.Working != nil {
+		limitFactor = (limitFactor+1)*float64(s.Working.Load()) - 1
 	}
-	worked := now.Sub(s.workingSince)
-	if worked < s.WorkTime {
-		return 0
-	}
-	busy := now.Sub(s.busySince)
-	rest := pauseAfter(worked, s.LimitFactor, busy, halveLimitAfter)
+	rest := pauseAfter(s.worked, limitFactor, busy, halveLimitAfter)
 	if s.delaysOthers(now) {
-		rest = max(rest, pauseAfter(worked, float64(s.PauseFactor), busy, s.HalvePauseAfter))
+		rest = max(rest, pauseAfter(s.worked, float64(s.PauseFactor), busy, s.HalvePauseAfter))
 	}
-	if rest == 0 {
-		s.workingSince = now
-	}
-	return rest
+	waited := now.Sub(s.workingSince) - s.worked
+	return rest - waited
 }
 
 // pauseAfter returns the pause after some work, for a worker that has been busy for some time.

@@ -1,10 +1,15 @@
 package throttle
 
 import (
+	"runtime"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 )
+
+// elapsed is the CPU time of a worker that never waits.
+func elapsed() time.Duration { return time.Duration(time.Now().UnixNano()) }
 
 // A worker that often calls Step works a quarter of the time, and pauses whenever it has worked for
 // WorkTime. After a long piece of work, the worker pauses three times as long as it worked, but at
@@ -12,11 +17,13 @@ import (
 func TestShare(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var rests []time.Duration
-		s := &DutyCycle{WorkTime: 300 * time.Microsecond, PauseFactor: 3, Pause: func(d time.Duration) bool {
+		s := &DutyCycle{clock: elapsed, WorkTime: 300 * time.Microsecond, PauseFactor: 3, Pause: func(d time.Duration) bool {
 			rests = append(rests, d)
 			time.Sleep(d)
 			return true
 		}}
+		s.Begin()
+		defer s.End()
 		begin := time.Now()
 		for range 3000 {
 			time.Sleep(10 * time.Microsecond) // the work
@@ -56,11 +63,13 @@ func TestDutyCyclePausesOnlyForOtherWork(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var others int64
 		rested := 0
-		s := &DutyCycle{WorkTime: time.Millisecond, PauseFactor: 3, OtherWork: func() int64 { return others }, Pause: func(d time.Duration) bool {
+		s := &DutyCycle{clock: elapsed, WorkTime: time.Millisecond, PauseFactor: 3, OtherWork: func() int64 { return others }, Pause: func(d time.Duration) bool {
 			rested++
 			time.Sleep(d)
 			return true
 		}}
+		s.Begin()
+		defer s.End()
 		work := func(ms int, every int) (rests int) {
 			rested = 0
 			for i := range ms {
@@ -96,11 +105,13 @@ func TestDutyCyclePausesOnlyForOtherWork(t *testing.T) {
 func TestDutyCycleShortensItsPauses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var rest time.Duration
-		s := &DutyCycle{WorkTime: time.Millisecond, PauseFactor: 4, HalvePauseAfter: 10 * time.Second, Pause: func(d time.Duration) bool {
+		s := &DutyCycle{clock: elapsed, WorkTime: time.Millisecond, PauseFactor: 4, HalvePauseAfter: 10 * time.Second, Pause: func(d time.Duration) bool {
 			rest = d
 			time.Sleep(d)
 			return true
 		}}
+		s.Begin()
+		defer s.End()
 		after := func(d time.Duration) time.Duration {
 			for end := time.Now().Add(d); time.Now().Before(end); {
 				time.Sleep(time.Millisecond)
@@ -115,10 +126,13 @@ func TestDutyCycleShortensItsPauses(t *testing.T) {
 			}
 			after(time.Second)
 		}
-		if got := after(10 * time.Minute); got != 0 {
+		time.Sleep(10 * time.Minute)
+		if got := after(time.Second); got != 0 {
 			t.Errorf("it rests %v though it never gets done", got)
 		}
+		s.End()
 		s.Done()
+		s.Begin()
 		if got := after(9 * time.Second); got != 4*time.Millisecond {
 			t.Errorf("it rests %v when it got done and found new work", got)
 		}
@@ -129,12 +143,14 @@ func TestDutyCycleShortensItsPauses(t *testing.T) {
 func TestDutyCycleKeepsToACPULimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var rest time.Duration
-		s := &DutyCycle{WorkTime: time.Millisecond, PauseFactor: 3, HalvePauseAfter: 15 * time.Second, LimitFactor: 5.5,
+		s := &DutyCycle{clock: elapsed, WorkTime: time.Millisecond, PauseFactor: 3, HalvePauseAfter: 15 * time.Second, LimitFactor: 5.5,
 			OtherWork: func() int64 { return 0 }, Pause: func(d time.Duration) bool {
 				rest = d
 				time.Sleep(d)
 				return true
 			}}
+		s.Begin()
+		defer s.End()
 		for _, want := range []time.Duration{550 * time.Millisecond, 275 * time.Millisecond} {
 			for end := time.Now().Add(4 * time.Minute); time.Now().Before(end); s.Step() {
 				time.Sleep(100 * time.Millisecond)
@@ -144,4 +160,65 @@ func TestDutyCycleKeepsToACPULimit(t *testing.T) {
 			}
 		}
 	})
+}
+
+// The cleaning of a small log mostly waits for syncs.
+func TestWaitsCountAsPauses(t *testing.T) {
+	for _, x := range []struct{ wait, want time.Duration }{{0, 5 * time.Millisecond}, {3 * time.Millisecond, 2 * time.Millisecond}, {time.Second, 0}} {
+		synctest.Test(t, func(t *testing.T) {
+			var cpu, paused time.Duration
+			s := &DutyCycle{clock: func() time.Duration { return cpu }, WorkTime: time.Millisecond, PauseFactor: 3, LimitFactor: 5,
+				Pause: func(d time.Duration) bool {
+					paused += d
+					return true
+				}}
+			s.Begin()
+			cpu += time.Millisecond
+			time.Sleep(time.Millisecond + x.wait)
+			s.End()
+			cpu += time.Hour // the next cleaning runs on another thread
+			s.Begin()
+			defer s.End()
+			s.Step()
+			if paused != x.want {
+				t.Errorf("a pause of %v after a wait of %v, want %v", paused, x.wait, x.want)
+			}
+		})
+	}
+}
+
+func TestWorkersShareTheCPULimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var working atomic.Int32
+		var paused time.Duration
+		worker := func() *DutyCycle {
+			s := &DutyCycle{clock: elapsed, WorkTime: time.Millisecond, LimitFactor: 3, Working: &working, Pause: func(d time.Duration) bool {
+				paused = d
+				return true
+			}}
+			s.Begin()
+			return s
+		}
+		first, second := worker(), worker()
+		defer first.End()
+		time.Sleep(time.Millisecond)
+		first.Step()
+		together := paused
+		second.End()
+		time.Sleep(time.Millisecond)
+		first.Step()
+		if together != 7*time.Millisecond || paused != 3*time.Millisecond {
+			t.Errorf("a pause of %v beside another worker, and of %v alone", together, paused)
+		}
+	})
+}
+
+func TestThreadTimeGrowsWithWork(t *testing.T) {
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	for began, deadline := threadTime(), time.Now().Add(time.Minute); threadTime()-began < time.Millisecond; {
+		if time.Now().After(deadline) {
+			t.Fatal("the clock of the thread stands still")
+		}
+	}
 }

@@ -45,6 +45,7 @@ type Cleaner struct {
 	compact.Cleaner
 	opts    CleanerOptions
 	running atomic.Int32
+	working atomic.Int32 // see throttle.DutyCycle.Working
 }
 
 // NewCleaner returns a Cleaner without threads.
@@ -119,7 +120,7 @@ func (c *Cleaner) runThread(i int32) {
 // (docs/internals/decisions/0006).
 func (c *Cleaner) cpuShare() *throttle.DutyCycle {
 	return &throttle.DutyCycle{WorkTime: 300 * time.Microsecond, PauseFactor: 3, HalvePauseAfter: 15 * time.Second,
-		OtherWork: c.opts.Requests, Pause: c.opts.Workers.Pause}
+		OtherWork: c.opts.Requests, Working: &c.working, Pause: c.opts.Workers.Pause}
 }
 
 // spareRequestRate returns the requests per second that rarely find all spare cores busy. Each further core also allows a
