@@ -39,10 +39,12 @@ func (f *fetchCall) startLoads(hasRecords bool) {
 		}
 	}
 	f.loads = 0
-	for _, i := range next[:min(len(next), places)] {
+	for n, i := range next[:min(len(next), places)] {
 		r := &f.reads[i]
-		r.res.Load(r.part, &r.options, min(int(f.session.Partitions[i].MaxBytes), f.max))
-		if r.res.Cold {
+		if n == 0 || r.part.HasRoomForLoads() {
+			r.res.Load(r.part, &r.options, min(int(f.session.Partitions[i].MaxBytes), f.max))
+		}
+		if r.res.Cold && r.res.Pending {
 			f.loads++
 		}
 	}

@@ -28,7 +28,7 @@ func (c *coldReads) read(log *partlog.Log, o *ReadOptions, res *ReadResult) (col
 	found, err := c.loads.Read(q, c)
 	res.Slice, res.State, res.Pending = found.Slice, found.State, found.Pending
 	// This is decided before the request starts its own loads.
-	if res.NextCold > 0 && !oldrecords.DiskIsIdle(c.p.queueDisk().RunningLoads()) {
+	if res.NextCold > 0 && !(oldrecords.DiskIsIdle(c.p.queueDisk().RunningLoads()) && oldrecords.HasRoom(log.OldPages())) {
 		res.NextCold = 0
 	}
 	return found.Cold, err
@@ -53,7 +53,13 @@ func (p *Partition) LoadsPerReader(perResponse int) int {
 	if log == nil {
 		return oldrecords.MinPerReader
 	}
-	return oldrecords.PerReader(perResponse, p.queueDisk().RunningLoads(), log.OldPageLimit())
+	return oldrecords.PerReader(perResponse, p.queueDisk().RunningLoads(), log.OldPages().Limit())
+}
+
+// HasRoomForLoads reports whether a reader that already has a load may have one in this partition too.
+func (p *Partition) HasRoomForLoads() bool {
+	log := p.log.Load()
+	return log == nil || oldrecords.HasRoom(log.OldPages())
 }
 
 func (c *coldReads) startLoad(isolation Isolation, from ids.Offset, maxBytes int) {

@@ -18,6 +18,8 @@ type Query struct {
 	From, Limit ids.Offset
 	MaxBytes    int
 	MinOneBatch bool
+	// Reservation keeps what the query reads from the disk in the page cache. It may be nil.
+	Reservation *vfs.Reservation
 
 	noWait, wholeBlocks bool
 	// loadBytes is the length of the slice's beginning that must be in the page cache when the read returns.
@@ -45,8 +47,8 @@ func (q Query) Load(wholeBlocks bool) (s Slice, wereCold bool, err error) {
 	return s, q.usedDisk, err
 }
 
-// OldPageLimit returns the bytes of the page cache that the loads of all logs in this log's directory share, or 0.
-func (l *Log) OldPageLimit() int64 { return vfs.OldPagesOf(l.dir.FS).Limit() }
+// OldPages returns the part of the page cache that the loads of all logs in this log's directory share, or nil.
+func (l *Log) OldPages() *vfs.OldPages { return vfs.OldPagesOf(l.dir.FS) }
 
 // errLoadFiles is returned by locate before it would load the files of a segment under the lock.
 var errLoadFiles = errors.New("the segment is not loaded")
@@ -85,6 +87,7 @@ func (r *reading) searchOld(q *Query) error {
 		return cached.Check(r.pos, r.end-r.pos)
 	}
 	view := vfs.OldPagesOf(r.log.dir.FS).Reader(file.File, r.size)
+	view.Reservation = q.Reservation
 	if view.WholeBlocks = q.wholeBlocks; view.WholeBlocks {
 		expected = r.extendToBlockEnd(int64(q.MaxBytes)) - r.seek
 	}

@@ -1,31 +1,33 @@
 package vfs
 
 import (
-	"context"
+	"container/list"
 	"os"
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/gregorbroker/gregor/internal/semaphore"
 )
 
 // OldPages limits the page cache that old records take: those that are read from the disk, and those that are written
 // as a copy. The kernel would evict the newest records for them, and consumers that lag a little would then need the disk
-// too. Above the limit, the ranges that were added first are dropped. Pages that a reader finds in the cache do not count.
+// too. Above the limit, the ranges that were added first are dropped, and those of a Reservation last. Pages that a reader
+// finds in the cache do not count.
 //
 // A nil OldPages has no limit.
 type OldPages struct {
 	fsys        FS
 	limit       int64
-	queue       *semaphore.Weighted       // of queuedBytes
+	queue       *loadQueue
 	waiting     atomic.Int64              // calls of Load that need the disk
 	pausedUntil atomic.Pointer[time.Time] // see append_priority.go
 	appendBegan atomic.Pointer[time.Time] // of one append that is running, or nil
 
-	mu     sync.Mutex // no I/O is done while mu is held
-	ranges []fileRange
-	bytes  int64
+	mu            sync.Mutex  // no I/O is done while mu is held
+	ranges        []fileRange // that are not reserved, oldest first
+	bytes         int64       // of ranges
+	reservations  list.List   // of *Reservation, oldest first
+	reservedBytes int64       // that they have loaded
+	expectedBytes int64       // that they will load
 }
 
 // fileRange names its file, because a descriptor would keep a deleted file on the disk.
@@ -40,9 +42,6 @@ const BlockBytes = 2 << 20
 const (
 	// readUnit is the alignment of reads from the disk. Cloud disks limit the number of reads, and not only their bytes.
 	readUnit = 64 << 10
-	// queuedBytes is what all loads together put into the disk's queue. Any other read waits behind them, such as that of an
-	// append to a page that was evicted. With half as much, a disk that needs 2 ms for a read would not reach 1 GB/s.
-	queuedBytes = 2 * BlockBytes
 	// readAheadUnit is the number of bytes that a SequentialReader asks for at a time.
 	readAheadUnit = 1 << 20
 	// writebackUnit is the number of bytes that Written passes to the disk at a time.
@@ -56,7 +55,7 @@ const (
 func (p *Pool) LimitOldPages(limit int64) { p.old = newOldPages(p, limit) }
 
 func newOldPages(fsys FS, limit int64) *OldPages {
-	return &OldPages{fsys: fsys, limit: limit, queue: semaphore.New(queuedBytes)}
+	return &OldPages{fsys: fsys, limit: limit, queue: newLoadQueue()}
 }
 
 // OldPagesOf returns the OldPages of a log directory's Pool, and nil for other file systems.
@@ -69,32 +68,36 @@ func OldPagesOf(fsys FS) *OldPages {
 
 // Load brings [off, off+n) into the page cache, and reports whether it needed the disk. It leaves errors to the reader
 // that follows.
-func (o *OldPages) Load(f File, off, n int64) (usedDisk bool) {
+func (o *OldPages) Load(f File, off, n int64) (usedDisk bool) { return o.load(f, off, n, nil) }
+
+func (o *OldPages) load(f File, off, n int64, keep *Reservation) (usedDisk bool) {
 	for pos, end := off, off+n; pos < end; {
 		if pos += f.Cached(pos, end-pos); pos == end {
 			break
 		}
-		from := pos &^ (readUnit - 1)
-		pos = min(roundUp(pos+1, BlockBytes), roundUp(end, readUnit))
-		o.loadStep(f, from, pos)
+		if o != nil && !usedDisk {
+			o.waiting.Add(1)
+			defer o.waiting.Add(-1)
+		}
+		pos = o.loadStep(f, pos&^(readUnit-1), min(roundUp(pos+1, BlockBytes), roundUp(end, readUnit)), keep)
 		usedDisk = true
 	}
 	return usedDisk
 }
 
-// loadStep reads at most a block, when the disk's queue has room for it.
-func (o *OldPages) loadStep(f File, from, to int64) {
+// loadStep reads as much of [from, to) as fits into the disk's queue, and returns the end of that part.
+func (o *OldPages) loadStep(f File, from, to int64, keep *Reservation) (end int64) {
 	if o == nil {
 		f.Load(from, to-from)
-		return
+		return to
 	}
-	o.waiting.Add(1)
-	defer o.waiting.Add(-1)
-	_ = o.queue.Acquire(context.Background(), to-from) // fails only if the context ends
-	defer o.queue.Release(to - from)
-	o.yieldToAppends()
-	o.add(fileRange{f.Name(), from, to})
-	f.Load(from, to-from)
+	end = min(to, from+o.queue.stepBytes(o.waiting.Load()))
+	o.queue.run(end-from, func() {
+		o.yieldToAppends() // counts as time of the disk, which would otherwise seem fast after each pause
+		o.add(fileRange{f.Name(), from, end}, keep)
+		f.Load(from, end-from)
+	})
+	return end
 }
 
 // startRead asks the disk for the part of [from, to) that is not cached. The kernel's own read-ahead is avoided, because its
@@ -103,7 +106,7 @@ func (o *OldPages) startRead(f File, from, to int64) {
 	if missing := from + f.Cached(from, to-from); missing < to {
 		r := fileRange{f.Name(), missing &^ (readUnit - 1), roundUp(to, readUnit)}
 		f.StartRead(r.from, r.to-r.from)
-		o.add(r)
+		o.add(r, nil)
 	}
 }
 
@@ -125,6 +128,8 @@ type OldReader struct {
 	File
 	// WholeBlocks lets a read from the disk continue to the end of its block.
 	WholeBlocks bool
+	// Reservation keeps what is read from the disk. It may be nil.
+	Reservation *Reservation
 	old         *OldPages
 	size        int64
 	from, to    int64 // the range of Prepare
@@ -138,7 +143,8 @@ func (o *OldPages) Reader(f File, size int64) *OldReader {
 // Prepare is OldPages.Load for a range that is read next.
 func (r *OldReader) Prepare(off, n int64) (usedDisk bool) {
 	r.from, r.to = off, off+n
-	return r.old.Load(r.File, off, n)
+	r.Reservation.need(fileRange{r.Name(), r.from, r.to})
+	return r.old.load(r.File, off, n, r.Reservation)
 }
 
 // ReadAt implements File.
@@ -149,7 +155,7 @@ func (r *OldReader) ReadAt(p []byte, off int64) (int, error) {
 		if r.WholeBlocks {
 			end = min(BlockEnd(end), r.size)
 		}
-		r.old.Load(r.File, off, end-off)
+		r.old.load(r.File, off, end-off, r.Reservation)
 	}
 	return r.File.ReadAt(p, off)
 }
@@ -176,23 +182,31 @@ func (o *OldPages) Written(f File, from, to int64) {
 	from, to = from&^(writebackUnit-1), to&^(writebackUnit-1)
 	if from < to {
 		f.StartWriteback(from, to-from)
-		o.add(fileRange{f.Name(), from, to})
+		o.add(fileRange{f.Name(), from, to}, nil)
 	}
 }
 
-// add counts a range, and drops the oldest ones if the limit is exceeded.
-func (o *OldPages) add(r fileRange) {
+// add counts a range, and drops the oldest ones if the limit is exceeded. The reservation may be nil.
+func (o *OldPages) add(r fileRange, keep *Reservation) {
 	if o == nil {
 		return
 	}
 	var excess []fileRange
 	o.mu.Lock()
-	o.mergeLocked(r)
-	for o.bytes > o.limit && len(o.ranges) > 1 {
+	if !keep.keepLocked(r) {
+		o.mergeLocked(r)
+	}
+	o.expireLocked()
+	for o.reservedBytes > o.maxReserved() {
+		o.oldestLocked().releaseLocked()
+	}
+	for o.bytes+o.reservedBytes > o.limit && len(o.ranges) > 1 {
 		oldest := o.ranges[0]
-		excess = append(excess, oldest)
 		o.bytes -= oldest.to - oldest.from
 		o.ranges = o.ranges[1:]
+		if !o.rescueLocked(oldest) {
+			excess = append(excess, oldest)
+		}
 	}
 	o.mu.Unlock()
 	for _, r := range excess {

@@ -4,7 +4,8 @@
 // fetch then starts loads for some of its partitions. A load brings the records into the page cache in the background, and
 // wakes the fetch. Unless memory is short, it reads to the end of a block (vfs.BlockBytes), which lasts for two reads.
 //
-// vfs.OldPages limits what the loads put into the disk's queue and into the page cache. O_DIRECT needs about as much CPU time,
+// vfs.OldPages limits what the loads put into the disk's queue and into the page cache, and keeps loaded records until they
+// are sent. The more of them wait, the less is loaded ahead (sizes.go). O_DIRECT needs about as much CPU time,
 // but each consumer of the same records would read the disk again.
 //
 // # Invariants

@@ -82,7 +82,7 @@ func (l *Loads) read(t *table, q partlog.Query, host Host) (res Result, err erro
 		}
 		return res, nil
 	}
-	t.served(earlier.from)
+	t.served(earlier.from, q.From, res.Slice.End)
 	// Offsets stand for bytes here. A wrong estimate only makes a load begin early or late.
 	read, left := res.Slice.End-q.From, earlier.end-res.Slice.End
 	res.WasCold = earlier.wereCold
@@ -113,19 +113,23 @@ func (l *Loads) Start(q partlog.Query, withAborts bool, host Host) {
 		q.MaxBytes = max(q.MaxBytes, minLoadBytes)
 	}
 	q.MaxBytes, q.MinOneBatch = min(q.MaxBytes, maxLoadBytes), true
+	wholeBlocks, expected := loadsBlocks(q.MaxBytes, q.Log.OldPages()), int64(q.MaxBytes)
+	if wholeBlocks {
+		expected = vfs.BlockEnd(expected)
+	}
+	q.Reservation = q.Log.OldPages().Reserve(expected)
 	host.Enqueue(func() {
-		o := run(q, withAborts)
+		o := run(q, wholeBlocks, withAborts)
 		o.endedAt = host.Now()
 		t.end(q.From, o)
 		host.Loaded()
 	})
 }
 
-func run(q partlog.Query, withAborts bool) outcome {
-	wholeBlocks := loadsBlocks(q.MaxBytes, q.Log.OldPageLimit())
+func run(q partlog.Query, wholeBlocks, withAborts bool) outcome {
 	s, wereCold, err := q.Load(wholeBlocks)
 	s.Release()
-	o := outcome{ended: true, wereCold: wereCold}
+	o := outcome{ended: true, wereCold: wereCold, pages: q.Reservation}
 	if err == nil && s.Len > 0 {
 		o.end, q.Limit, q.MaxBytes = s.End, s.End, s.Len
 	}
@@ -134,6 +138,10 @@ func run(q partlog.Query, withAborts bool) outcome {
 		s, _, _ = q.Load(false)
 		s.Release()
 		o.stayCold = !isCached(q)
+	}
+	o.pages.Loaded()
+	if o.end == 0 {
+		o.pages.Release()
 	}
 	if withAborts && o.end > 0 {
 		_, _ = q.Log.AbortedTxns(nil, q.From, o.end)

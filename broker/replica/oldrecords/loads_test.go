@@ -243,9 +243,7 @@ func TestOnlyAReaderThatContinuesGetsMoreThanItAsksFor(t *testing.T) {
 
 func TestSmallPageCacheGetsNoBlocks(t *testing.T) {
 	w := newWorld(t, 3*vfs.BlockBytes, false, func() int { return 64_000 })
-	pool := vfs.NewPool(w, "/data", vfs.NewDescriptors(10))
-	pool.LimitOldPages(32 << 20)
-	w.reopen(pool)
+	w.limitOldPages(32 << 20)
 	w.fetch(0, 1<<20, false)
 	w.runLoads()
 	if w.loadedBytes < 1<<20 || w.loadedBytes >= vfs.BlockBytes {
@@ -293,5 +291,43 @@ func TestLoadMayEndWithinABatchAfterATruncation(t *testing.T) {
 	w.append(10, 1)
 	if next, _ := w.fetch(0, 1<<20, false); next != 10 {
 		t.Errorf("the reader is at %d, want 10", next)
+	}
+}
+
+func (w *world) limitOldPages(limit int64) *vfs.OldPages {
+	pool := vfs.NewPool(w, "/data", vfs.NewDescriptors(10))
+	pool.LimitOldPages(limit)
+	w.reopen(pool)
+	return w.log.OldPages()
+}
+
+func TestRecordsAreReservedUntilTheirReaderGetsThem(t *testing.T) {
+	w := newWorld(t, 3*vfs.BlockBytes, false, func() int { return 64_000 })
+	pages := w.limitOldPages(256 << 20)
+	from, _ := w.fetch(0, 1<<20, true)
+	w.runLoads()
+	if pages.Reserved() != vfs.BlockBytes {
+		t.Errorf("%d bytes are reserved after the load of a block", pages.Reserved())
+	}
+	for ; from < w.log.EndOffset(); w.runLoads() {
+		from, _ = w.fetch(from, 1<<20, true)
+	}
+	if pages.Reserved() != 0 {
+		t.Errorf("%d bytes are reserved after the last read", pages.Reserved())
+	}
+}
+
+func TestLessIsLoadedWhileRecordsWaitForOtherReaders(t *testing.T) {
+	w := newWorld(t, 3*vfs.BlockBytes, false, func() int { return 64_000 })
+	pages := w.limitOldPages(256 << 20)
+	pages.Reserve(64 << 20)
+	w.fetch(0, 1<<20, false)
+	w.runLoads()
+	if w.loadedBytes >= vfs.BlockBytes || !HasRoom(pages) {
+		t.Errorf("a load of 1 MiB has read %d bytes; room: %v", w.loadedBytes, HasRoom(pages))
+	}
+	pages.Reserve(128 << 20)
+	if HasRoom(pages) {
+		t.Errorf("there is room beside %d reserved bytes", pages.Reserved())
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
 const (
@@ -32,6 +33,8 @@ type outcome struct {
 	// stayCold means that the records seemed cold after two tries, as on a file system with a cache of its own.
 	stayCold bool
 	endedAt  int64 // ms
+	// pages is released when a reader has reached `end`, or the load is removed. It expires if the reader has left.
+	pages *vfs.Reservation
 }
 
 // isFutileAt reports whether another load would not help a reader that has found the records at an offset cold.
@@ -41,7 +44,7 @@ func (l load) isFutileAt(off ids.Offset) bool {
 
 // table holds the loads of one partition.
 type table struct {
-	mu      sync.Mutex // no other lock is acquired while mu is held
+	mu      sync.Mutex // locked before the mutex of vfs.OldPages
 	loads   []load     // oldest first
 	skipped ids.Offset // an offset that was found cold and has had no load since, or NoOffset
 }
@@ -93,6 +96,7 @@ func (t *table) begin(from ids.Offset) bool {
 	if i := t.indexLocked(from); i >= 0 {
 		earlier := t.loads[i]
 		if earlier.ended {
+			earlier.pages.Release()
 			t.loads[i] = load{from: from, attempts: earlier.attempts + 1}
 		}
 		return earlier.ended
@@ -102,6 +106,7 @@ func (t *table) begin(from ids.Offset) bool {
 		if oldest < 0 {
 			return false
 		}
+		t.loads[oldest].pages.Release()
 		t.loads = slices.Delete(t.loads, oldest, oldest+1)
 	}
 	t.loads = append(t.loads, load{from: from, attempts: 1})
@@ -114,12 +119,17 @@ func (t *table) end(from ids.Offset, o outcome) {
 	t.loads[t.indexLocked(from)].outcome = o
 }
 
-// served records that a reader has got the records of an ended load, so that a later reader has all its attempts.
-func (t *table) served(from ids.Offset) {
+// served records that a reader has got the records [first, end) of the ended load at `from`. A later reader has all its attempts.
+func (t *table) served(from, first, end ids.Offset) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if i := t.indexLocked(from); i >= 0 && t.loads[i].ended {
 		t.loads[i].attempts = 0
+	}
+	for i := range t.loads {
+		if l := &t.loads[i]; first < l.end && l.end <= end {
+			l.pages.Release()
+		}
 	}
 }
 
@@ -127,6 +137,9 @@ func (t *table) served(from ids.Offset) {
 func (t *table) forget() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	for _, l := range t.loads {
+		l.pages.Release()
+	}
 	t.loads = slices.DeleteFunc(t.loads, func(l load) bool { return l.ended })
 }
 
