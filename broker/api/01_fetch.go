@@ -155,6 +155,10 @@ func (h *fetch) handle(c *conn.Call, req *kmsg.FetchRequest) {
 	c.DropBody()
 	f := &fetchCall{h: h, c: c, req: req, version: req.Version, access: h.access.of(c)}
 	isBroker := replicaID(req) >= 0 && f.access.cluster(opClusterAction)
+	if err := c.Conn.SetFollower(isBroker && h.followers.isRegistered(req)); err != nil {
+		c.Close(err)
+		return
+	}
 	if isBroker {
 		f.buffers = followerBuffers.Get().(*fetchBuffers)
 	}

@@ -50,8 +50,9 @@ type Conn struct {
 	software atomic.Pointer[[2]string]
 	// sentAfter is the earliest time at which the next request can have been sent, in ns since epoch; see Arrival.
 	sentAfter atomic.Int64
-	login     *login // nil on listeners without SASL
-	trusted   bool   // see IsTrusted
+	login     *login      // nil on listeners without SASL
+	trusted   bool        // see IsTrusted
+	role      addressRole // only the reader changes it, with Server.mu
 	// serveSwitched is set by Call.Switch; only the reader uses it.
 	serveSwitched func(*SwitchedConn)
 	// authenticated is always true on listeners without authentication.
@@ -145,6 +146,10 @@ func (c *Conn) readCalls() error {
 		call, err := c.nextCall()
 		if err != nil {
 			return c.rejectFrame(err)
+		}
+		if err := c.checkRole(call); err != nil {
+			call.releaseRequest(c.srv.budget)
+			return c.closeAfterReplies(err)
 		}
 		if !c.enqueue(call) {
 			call.releaseRequest(c.srv.budget)

@@ -3,7 +3,6 @@ package conn
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"math"
 	"net"
 	"net/netip"
@@ -21,7 +20,8 @@ type Limits struct {
 	Total       int
 	PerListener map[string]int
 	// PerAddress is the largest number of connections from one address (max.connections.per.ip). Addresses
-	// contains the addresses that have a different limit. Connections above the limit are closed at once.
+	// contains the addresses that have a different limit. Connections above the limit are closed. Those of
+	// followers do not count (connection_limits_followers.go).
 	PerAddress int
 	Addresses  map[netip.Addr]int
 	// Protected is the name of the listener for other brokers. If the server has several listeners, new
@@ -101,14 +101,9 @@ func (s *Server) add(ln *listener, c *Conn) error {
 		if s.isFull(ln) {
 			return errFull
 		}
-		limit, own := s.limits.Addresses[ip]
-		if !own {
-			limit = s.limits.PerAddress
+		if err := s.countNewLocked(c, ip); err != nil {
+			return err
 		}
-		if s.perAddress[ip] >= limit {
-			return refusal.AddressLimit.Wrap(fmt.Errorf("the address may have at most %d connections (max.connections.per.ip)", limit))
-		}
-		s.perAddress[ip]++
 		s.remote++
 		ln.remote++
 		ln.accepted++
@@ -139,9 +134,7 @@ func (s *Server) remove(c *Conn) {
 	s.mu.Lock()
 	delete(s.conns, c)
 	if ip.IsValid() {
-		if s.perAddress[ip]--; s.perAddress[ip] == 0 {
-			delete(s.perAddress, ip)
-		}
+		s.countLocked(ip, c.role, -1)
 		s.remote--
 		c.ln.remote--
 		s.notifyListeners()

@@ -17,6 +17,9 @@ import (
 // maxLoginResponse is the largest size of a response during the first login, in bytes.
 const maxLoginResponse = 64 << 10
 
+// loginClientID is the client id of the first login.
+const loginClientID = "gregor"
+
 // ClientLogin describes how this node logs in to other nodes.
 type ClientLogin struct {
 	Mechanism string
@@ -118,7 +121,7 @@ func (l *ClientLogin) LogIn(ctx context.Context, nc net.Conn, host string) (net.
 }
 
 func exchangeLogin(nc net.Conn, req kmsg.Request, correlation int32) (kmsg.Response, error) {
-	if _, err := nc.Write(frame.AppendRequest(nil, req, correlation, "gregor")); err != nil {
+	if _, err := nc.Write(frame.AppendRequest(nil, req, correlation, loginClientID)); err != nil {
 		return nil, err
 	}
 	var head [4]byte

@@ -106,9 +106,9 @@ type Server struct {
 	listeners  []*listener
 	conns      map[*Conn]struct{}
 	limits     Limits
-	remote     int                // open network connections; connections within the process are not counted
-	perAddress map[netip.Addr]int // open network connections by the client's address
-	checking   bool               // closeIdle is running
+	remote     int                          // open network connections; connections within the process are not counted
+	perAddress map[netip.Addr]addressCounts // open network connections by the client's address
+	checking   bool                         // closeIdle is running
 	closing    bool
 	wake       chan struct{} // an element tells closeIdle to check the connections now
 }
@@ -131,7 +131,7 @@ func NewServer(o Options) *Server {
 	o = o.withDefaults()
 	s := &Server{log: o.Logger, requestLog: o.Logger.Named(RequestLogger), budget: newBudget(o.RequestBytes), countAllocated: o.CountAllocated, requests: newRequestTable(),
 		slowAfter: o.SlowAfter, maxSlow: o.MaxSlow, maxSlowBytes: o.MaxSlowBytes,
-		limits: *o.Limits, conns: map[*Conn]struct{}{}, perAddress: map[netip.Addr]int{},
+		limits: *o.Limits, conns: map[*Conn]struct{}{}, perAddress: map[netip.Addr]addressCounts{},
 		broken: o.Broken, usage: usage.NewTable(time.Now()), wake: make(chan struct{}, 1)}
 	s.replies.setLimit(o.ReplyBytes)
 	s.ctx, s.cancel = context.WithCancel(context.Background())

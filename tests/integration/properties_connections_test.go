@@ -4,9 +4,16 @@ import (
 	"context"
 	"encoding/binary"
 	"net"
+	"slices"
+	"strconv"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/broker/api"
+	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/tests/rig"
 	"github.com/gregorbroker/gregor/tests/rig/loopback"
 )
@@ -106,5 +113,45 @@ func TestSlowConnectionsAreClosed(t *testing.T) {
 			b.AwaitLine("too many connections are slow to send a request")
 			stop()
 		}
+	})
+}
+
+// Clients have used up the limit of the address that they share with the follower.
+func TestFollowersDoNotCountForTheLimitOfAnAddress(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		const partitions = 24
+		settings := map[string]string{"num.replica.fetchers": "8", "min.insync.replicas": "2"}
+		c := startFar(t, nearTrip, rig.Options{Nodes: 2, Controllers: 1, Properties: settings})
+		_, err := c.Admin.AlterBrokerConfigs(c.Ctx, []kadm.AlterConfig{{Name: "max.connections.per.ip", Value: new("6")}}, 1)
+		c.Must(err)
+		c.CreateTopic("t", nil, slices.Repeat([][]int32{{1, 2}}, partitions)...)
+		for p := range int32(partitions) {
+			c.write(p, 1, 10, 0)
+		}
+		metadata, err := kmsg.NewPtrMetadataRequest().RequestWith(c.Ctx, c.Client.Broker(1))
+		c.Must(err)
+		leader := metadata.Brokers[slices.IndexFunc(metadata.Brokers, func(b kmsg.MetadataResponseBroker) bool { return b.NodeID == 1 })]
+		answers := func(req kmsg.Request) bool {
+			nc, err := loopback.Dial(net.JoinHostPort(leader.Host, strconv.Itoa(int(leader.Port))))
+			c.Must(err)
+			t.Cleanup(func() { nc.Close() })
+			_, err = conn.NewExchange(nc, api.FetcherClientID(2)).Do(c.Ctx, req)
+			return err == nil
+		}
+		for clients := 1; answers(&kmsg.MetadataRequest{Version: 4}); clients++ {
+			if clients > 6 {
+				t.Fatal("the client id of a fetcher escapes the limit")
+			}
+		}
+		for _, version := range []int16{12, 15} {
+			claim := kmsg.NewPtrFetchRequest()
+			claim.Version, claim.ReplicaID, claim.ReplicaState.ID = version, 2, 2
+			if answers(claim) {
+				t.Errorf("a Fetch v%d without the broker's epoch escapes the limit", version)
+			}
+		}
+		c.Stop(2)
+		c.Restart(2)
+		oldDataCluster{c}.awaitInSync("t", 2)
 	})
 }

@@ -76,3 +76,22 @@ func TestBrokersNeedNoPermissionOnTopics(t *testing.T) {
 		}
 	})
 }
+
+// Most of the fetchers connect above the limit, and must log in before they can show that they are followers.
+func TestFollowersLogInAboveTheLimitOfAnAddress(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		access := rig.WithLogins(map[string]string{"num.replica.fetchers": "8", "max.connections.per.ip": "6"})
+		controller := rig.StartAt(t, node.Place{ID: 100, Roles: "controller", Format: rig.LoginUsers}, rig.WithLogins(map[string]string{}))
+		var nodes []*node.Server
+		for id := 1; id <= 2; id++ {
+			nodes = append(nodes, rig.StartAt(t, node.Place{ID: id, Roles: "broker", Controller: controller}, access))
+		}
+		ctx := rig.Context(t)
+		cl := rig.ClusterClient(t, nodes, kgo.SASL(rig.Scram256("bob", "bob-secret")), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+		const partitions = 48
+		rig.Must(t, rig.TopicCreated(kadm.NewClient(cl).CreateTopic(ctx, partitions, 2, map[string]*string{"min.insync.replicas": new("2")}, "t")))
+		for p := range int32(partitions) {
+			rig.Must(t, cl.ProduceSync(ctx, &kgo.Record{Topic: "t", Partition: p}).FirstErr())
+		}
+	})
+}
