@@ -204,6 +204,22 @@ func TestOldDataOverASlowLink(t *testing.T) {
 	}
 }
 
+// Eight fetchers delay live writes no more than one does.
+func TestOldDataOfManyFetchersSharesOneLink(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		const rate, partitions = 4 << 20, 24
+		o := rig.Options{Nodes: 3, Controllers: 1, Properties: map[string]string{"num.replica.fetchers": "8", "min.insync.replicas": "1"}}
+		c := oldDataCluster{startFar(t, nearTrip, o, kgo.ProducerBatchMaxBytes(oldRecordBytes+1000))}
+		c.CreateTopic("t", nil, []int32{1, 2, 3})
+		c.CreateTopic("old", nil, slices.Repeat([][]int32{{1}}, partitions)...)
+		c.fill("old", partitions)
+		c.Must(c.SetLink(1, 3, faultnet.Link{Latency: nearTrip / 2, BytesPerSecond: rate, Shared: true}))
+		// The first response of each usual fetcher has one batch too, which takes 40 ms in total.
+		took := c.besideLiveWrites(70*time.Millisecond, func() { c.copyToBroker3(slices.Repeat([]int32{1}, partitions)...) })
+		c.expectRate(took, rate, 0.7)
+	})
+}
+
 func TestOldDataBesideLivePartitionsOfAConsumer(t *testing.T) {
 	for name, x := range map[string]struct {
 		partitions int32
