@@ -5,7 +5,7 @@ import (
 	"encoding/binary"
 	"net"
 	"slices"
-	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -128,11 +128,13 @@ func TestFollowersDoNotCountForTheLimitOfAnAddress(t *testing.T) {
 		for p := range int32(partitions) {
 			c.write(p, 1, 10, 0)
 		}
-		metadata, err := kmsg.NewPtrMetadataRequest().RequestWith(c.Ctx, c.Client.Broker(1))
+		described, err := c.Admin.DescribeBrokerConfigs(c.Ctx, 1)
 		c.Must(err)
-		leader := metadata.Brokers[slices.IndexFunc(metadata.Brokers, func(b kmsg.MetadataResponseBroker) bool { return b.NodeID == 1 })]
+		all := described[0].Configs
+		listeners := all[slices.IndexFunc(all, func(k kadm.Config) bool { return k.Key == "listeners" })].MaybeValue()
+		_, forBrokers, _ := strings.Cut(listeners, "INTERNAL://")
 		answers := func(req kmsg.Request) bool {
-			nc, err := loopback.Dial(net.JoinHostPort(leader.Host, strconv.Itoa(int(leader.Port))))
+			nc, err := c.Dial(c.Ctx, forBrokers)
 			c.Must(err)
 			t.Cleanup(func() { nc.Close() })
 			_, err = conn.NewExchange(nc, api.FetcherClientID(2)).Do(c.Ctx, req)
