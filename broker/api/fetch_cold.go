@@ -15,8 +15,17 @@ import (
 // loadRecheck is the time after which a request that waits for loads beyond its deadline reads its partitions again.
 const loadRecheck = time.Second
 
-// startLoads loads the cold partitions that have waited longest, so that all advance evenly. A partition takes a place too if
-// its records already wait in the page cache: it did not fit into the response, or its load lasts for another read.
+// startLoads starts to load cold records into the page cache, after each read of the request's partitions. hasRecords is
+// set if that read has found records. A reader has a limited number of places, each for the records of one partition.
+//
+// Rules:
+//  1. The partitions that were served longest ago get the places, so that all advance evenly.
+//  2. Loaded records keep their place until they are sent: those that did not fit into the response, and the rest of a
+//     served block. Otherwise a reader could load more than the page cache keeps for it, and the disk would read it twice.
+//  3. The served partitions are loaded ahead only if all of them get a place. Otherwise some would get more turns.
+//  4. The first partition is loaded even if the page cache has no room, and rule 2 leaves at least one place. So a request
+//     without records always has a load, whose end wakes it.
+//  5. f.loads counts only loads that run. mustAwaitLoads would wait indefinitely for any other partition.
 func (f *fetchCall) startLoads(hasRecords bool) {
 	next := f.inTurn(func(r *replica.ReadResult) bool {
 		lacksRoom := hasRecords && isLeftOut(r) && !r.Pending && r.Wait == 0
