@@ -61,24 +61,8 @@ func (k *classicGroups) heartbeat(req *kmsg.HeartbeatRequest, now int64) *kerr.E
 	return k.Heartbeat(req, now)
 }
 
-func (k *classicGroups) recheck(req *kmsg.HeartbeatRequest, _ int64) *kerr.Error {
-	return k.CheckHeartbeat(req)
-}
-
-func (k *classicGroups) maxHold(req *kmsg.HeartbeatRequest) int64 { return k.MaxHold(req) }
-
 func (k *classicGroups) memberCommitted(group, member string, now int64) {
 	k.RefreshSession(k.Get(group), member, now)
-}
-
-func (k *classicGroups) releaseNotified() {
-	k.TakeNotifications(func(group, member string) {
-		if member == "" {
-			k.sh.heldHeartbeats.releaseGroup(group)
-			return
-		}
-		k.sh.heldHeartbeats.releaseMember(group, member)
-	})
 }
 
 func (k *classicGroups) deadline() (int64, bool) {

@@ -44,12 +44,10 @@ type Config struct {
 
 	// RebalanceInterval is the heartbeat interval during a rebalance,
 	// gregor.group.rebalance.heartbeat.interval.ms. If it is 0, the group's normal heartbeat interval
-	// applies.
+	// applies at all times.
 	RebalanceInterval int32
-	// MaxHeartbeatHold is gregor.group.heartbeat.hold.max.ms. If there is nothing new to report to a
-	// member, the answer to its heartbeat may be delayed by up to this time. 0 means that answers are not
-	// delayed.
-	MaxHeartbeatHold int64
+	// HeartbeatsPerSecond is the rate up to which the members of stable groups get a shorter interval than their group's.
+	HeartbeatsPerSecond int64
 }
 
 // DefaultConfig returns Kafka's defaults.
@@ -82,7 +80,7 @@ func DefaultConfig() Config {
 		ShareAssignmentInterval:    -1,
 		StreamsMaxSize:             1<<31 - 1,
 		RebalanceInterval:          500,
-		MaxHeartbeatHold:           5_000,
+		HeartbeatsPerSecond:        maxHeartbeatsPerSecond,
 	}
 }
 

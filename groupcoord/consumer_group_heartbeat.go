@@ -12,8 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// ConsumerGroupHeartbeat handles versions 0–1. If c.Hold allows it, the reply is held until there is
-// something new to report.
+// ConsumerGroupHeartbeat handles versions 0–1.
 func (s *Service) ConsumerGroupHeartbeat(c Caller, req *kmsg.ConsumerGroupHeartbeatRequest, reply func(*kmsg.ConsumerGroupHeartbeatResponse)) {
 	b := &consumerHeartbeat{send: reply, HeartbeatRequest: consumer.HeartbeatRequest{Req: req, ClientID: c.ClientID, Host: c.Host, Connection: c.Connection, Describes: c.Describes}}
 	if !s.consumerProtocol() {
@@ -27,7 +26,7 @@ func (s *Service) ConsumerGroupHeartbeat(c Caller, req *kmsg.ConsumerGroupHeartb
 	if req.MemberID == "" {
 		b.NewID = newMemberID(s.uuid())
 	}
-	b.start(b, s, c, req.Group, req.MemberID, req.MemberEpoch)
+	b.start(b, s, c, req.Group, req.MemberEpoch)
 }
 
 // newMemberID encodes a UUID like Kafka's member ids: 22 characters of base64.
@@ -48,12 +47,9 @@ type consumerHeartbeat struct {
 	decision consumer.Decision
 }
 
-func (b *consumerHeartbeat) kind(sh *shard) modernKind { return sh.consumer }
-
-func (b *consumerHeartbeat) decide(sh *shard, wasHeld bool, now int64) (_ *modern.Reply, _ bool, bad *modern.Refusal) {
-	b.WasHeld = wasHeld
+func (b *consumerHeartbeat) decide(sh *shard, now int64) (_ *modern.Reply, bad *modern.Refusal) {
 	b.reply, b.decision, bad = sh.consumer.member(&b.HeartbeatRequest, now)
-	return &b.reply.Reply, b.reply.Assignment, bad
+	return &b.reply.Reply, bad
 }
 
 func (b *consumerHeartbeat) outcome(sh *shard, then func(int64, error)) runtime.Outcome {

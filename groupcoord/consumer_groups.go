@@ -75,14 +75,6 @@ func (k *consumerGroups) heartbeat(req *kmsg.HeartbeatRequest, now int64) *kerr.
 	return k.HeartbeatClassic(k.Get(req.Group), req, now)
 }
 
-func (k *consumerGroups) recheck(req *kmsg.HeartbeatRequest, now int64) *kerr.Error {
-	return k.CheckClassic(k.Get(req.Group), req, now)
-}
-
-func (k *consumerGroups) maxHold(req *kmsg.HeartbeatRequest) int64 {
-	return k.MaxHoldClassic(k.Get(req.Group), req.MemberID)
-}
-
 func (k *consumerGroups) expire(now int64) runtime.Outcome {
 	d := k.Expire(k.sh.context(now))
 	if d.Match != nil {

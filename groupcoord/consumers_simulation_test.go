@@ -12,8 +12,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// reader is a KIP-848 client under random failures. It sends one heartbeat at a time, which may be
-// held. It begins to read a partition when the partition is assigned to it, and stops when it has
+// reader is a KIP-848 client under random failures. It sends one heartbeat at a time.
+// It begins to read a partition when the partition is assigned to it, and stops when it has
 // confirmed the revocation.
 type reader struct {
 	id    string
@@ -23,7 +23,6 @@ type reader struct {
 	full  bool // the next heartbeat has all fields set, as after an error
 	out   bool
 	life  int
-	line  line
 }
 
 // consumerSimulation holds the members of one group.
@@ -81,10 +80,6 @@ func (s *consumerSimulation) step(op int) {
 		}
 	case op < 12:
 		s.h.clock.Advance(rapid.Int64Range(1, 6000).Draw(s.t, "ms"))
-	case op < 15 && len(s.readers) > 0: // another request arrives on a member's connection
-		if r := s.one(); r.line.release != nil {
-			r.line.release()
-		}
 	case len(s.readers) > 0:
 		s.beat(s.one(), rapid.Bool().Draw(s.t, "gives up"))
 	}
@@ -113,7 +108,7 @@ func (s *consumerSimulation) beat(r *reader, givesUp bool) {
 	}
 	r.out = true
 	life := r.life
-	s.h.svc.ConsumerGroupHeartbeat(Caller{ClientID: "c", Host: "/h", Hold: r.line.hold}, q, func(a *kmsg.ConsumerGroupHeartbeatResponse) {
+	s.h.svc.ConsumerGroupHeartbeat(Caller{ClientID: "c", Host: "/h"}, q, func(a *kmsg.ConsumerGroupHeartbeatResponse) {
 		if r.life == life {
 			r.out = false
 			r.hear(a)

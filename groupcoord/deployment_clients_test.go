@@ -246,7 +246,7 @@ func (a *appInstance) classicHeartbeat() {
 		return
 	}
 	q := &kmsg.HeartbeatRequest{Version: 4, Group: "g", MemberID: a.id, InstanceID: a.instance, Generation: a.epoch}
-	a.d.heartbeat(q, later(a, func(r *kmsg.HeartbeatResponse) {
+	a.d.svc.Heartbeat(q, later(a, func(r *kmsg.HeartbeatResponse) {
 		if !a.failed(r.ErrorCode, a.classicHeartbeat) {
 			a.next = a.classicHeartbeat
 		}

@@ -49,16 +49,9 @@ type groupKind interface {
 	syncGroup(req *kmsg.SyncGroupRequest, answer func(*kmsg.SyncGroupResponse), now int64) runtime.Outcome
 	leaveGroup(req *leaveRequest, now int64) runtime.Outcome
 	heartbeat(req *kmsg.HeartbeatRequest, now int64) *kerr.Error
-	// recheck returns the current answer to a held heartbeat.
-	recheck(req *kmsg.HeartbeatRequest, now int64) *kerr.Error
-	// maxHold returns for how long, in ms, a heartbeat may be held; 0: not at all.
-	maxHold(req *kmsg.HeartbeatRequest) int64
 	// memberCommitted reports that a member of the group has committed offsets.
 	memberCommitted(group, member string, now int64)
 
-	HasNotifications() bool
-	// releaseNotified releases held heartbeats that have a new answer.
-	releaseNotified()
 	deadline() (int64, bool)
 	expire(now int64) runtime.Outcome
 	Shift(ms int64)

@@ -35,7 +35,7 @@ func (h *testCoordinator) lifetimes(t *testing.T) map[string]func(name string) {
 			h.svc.JoinGroup(Caller{}, r, reply)
 		}, join)
 		succeeds(ask(h.svc.SyncGroup, &kmsg.SyncGroupRequest{Group: group, Generation: joined.Generation, MemberID: joined.MemberID}).ErrorCode)
-		succeeds(ask(h.heartbeat, &kmsg.HeartbeatRequest{Group: group, Generation: joined.Generation, MemberID: joined.MemberID}).ErrorCode)
+		succeeds(ask(h.svc.Heartbeat, &kmsg.HeartbeatRequest{Group: group, Generation: joined.Generation, MemberID: joined.MemberID}).ErrorCode)
 		ask(h.svc.DescribeGroups, &kmsg.DescribeGroupsRequest{Groups: []string{group}})
 		succeeds(ask(h.svc.LeaveGroup, &kmsg.LeaveGroupRequest{Group: group, MemberID: joined.MemberID}).ErrorCode)
 	}

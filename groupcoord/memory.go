@@ -24,9 +24,17 @@ func (s *shard) Measure() {
 		groups += k.Len()
 		members += k.Members()
 	}
+	s.setModernMembers(members - s.classic.Members())
 	ofGroups := groups*groupBytes + (groups-s.classic.Len())*modernBytes + s.share.States()*shareStateBytes
 	s.groupsPart.Set(s.s.tables.Groups, groups, ofGroups+s.offsets.Len()*offsetBytes+s.offsets.MetadataBytes())
 	s.membersPart.Set(s.s.tables.Members, members, members*memberBytes+s.classic.MetadataBytes())
+}
+
+func (s *shard) setModernMembers(n int) {
+	if n != s.modernMembers {
+		s.count.modernMembers.Add(int64(n - s.modernMembers))
+		s.modernMembers = n
+	}
 }
 
 // admitMember returns an error if the client may not add a member with that many bytes of metadata, or its new group.

@@ -21,17 +21,11 @@ type modernKind interface {
 	Loaded(modern.DecisionContext)
 	TopicsChanged(names []string, created bool, ctx modern.DecisionContext)
 	SettingsChanged(now int64)
-
-	MaxHold(group string) int64
-	RebalanceInterval(group string) int32
-	Pace(group string, r *modern.Reply, now int64) int32
-	MaxPacedHold(group, member string) int64
 }
 
 // modernTable is the part of a pure package's groups that modernGroups needs.
 type modernTable[G any] interface {
 	Get(id string) G
-	TakeNotifications(func(group, member string))
 	TakeEvents() []modern.LogEvent
 	Deadline() (int64, bool)
 }
@@ -56,10 +50,6 @@ func (k *modernGroups[G]) find(id string) group {
 }
 
 func (k *modernGroups[G]) deadline() (int64, bool) { return k.table.Deadline() }
-
-func (k *modernGroups[G]) releaseNotified() {
-	k.table.TakeNotifications(k.sh.heldHeartbeats.releaseMember)
-}
 
 // startJob computes an assignment on another goroutine, unless the job is nil. If the shard was loaded again meanwhile,
 // it starts a job of its own.
@@ -124,12 +114,6 @@ func (k *modernGroups[G]) leaveGroup(req *leaveRequest, _ int64) runtime.Outcome
 func (k *modernGroups[G]) heartbeat(*kmsg.HeartbeatRequest, int64) *kerr.Error {
 	return kerr.UnknownMemberID
 }
-
-func (k *modernGroups[G]) recheck(*kmsg.HeartbeatRequest, int64) *kerr.Error {
-	return kerr.UnknownMemberID
-}
-
-func (k *modernGroups[G]) maxHold(*kmsg.HeartbeatRequest) int64 { return 0 }
 
 func (k *modernGroups[G]) memberCommitted(string, string, int64) {} // a commit does not extend the session
 

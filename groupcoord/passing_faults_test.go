@@ -4,7 +4,6 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/gregorbroker/gregor/protocol/configs/clienttimes"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -79,32 +78,4 @@ func TestExpiredMemberIsUnknown(t *testing.T) {
 			}
 		})
 	}
-}
-
-// In a group with both protocols, a distant client gets each answer before the timeout that `gregor init` writes.
-func TestHoldsFitIntoTheRequestTimeout(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		d := newDeployment(t, 1)
-		for _, d.release.classic = range []bool{true, false} {
-			d.add()
-			d.settle()
-		}
-		old, modern := d.instances[0], d.instances[1]
-		java := Caller{Hold: func(func()) bool { return true }, Paced: true}
-		answers := 0
-		for i := 1; i <= 2; i++ { // the first answer tells a paced member its interval
-			d.svc.Heartbeat(java, &kmsg.HeartbeatRequest{Group: "g", MemberID: old.id, Generation: old.epoch},
-				func(*kmsg.HeartbeatResponse) { answers++ })
-			q := &kmsg.ConsumerGroupHeartbeatRequest{
-				Version: 1, Group: "g", MemberID: modern.id, MemberEpoch: modern.epoch, RebalanceTimeoutMillis: -1,
-			}
-			d.svc.ConsumerGroupHeartbeat(java, q, func(*kmsg.ConsumerGroupHeartbeatResponse) { answers++ })
-			if synctest.Wait(); i == 2 && answers != 2 {
-				t.Fatal("a heartbeat is not held")
-			}
-			if d.wait(clienttimes.RequestTimeout - 2*clienttimes.RoundTrip); answers != 2*i {
-				t.Fatalf("%d of %d heartbeats are answered", answers, 2*i)
-			}
-		}
-	})
 }

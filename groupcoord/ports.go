@@ -41,14 +41,6 @@ type Caller struct {
 	Connection uint32
 	// Admit is asked before the request adds a group or a member.
 	Admit fair.Admission
-	// Hold asks the connection to hold a heartbeat. If Hold is nil, heartbeats may not be held. If Hold
-	// returns false, the heartbeat must be answered now. If Hold returns true, the connection later calls
-	// release() when another request arrives, the connection closes, or the server stops. It calls
-	// release() at most once, from any goroutine.
-	Hold func(release func()) bool
-	// Paced is true for a client that counts the heartbeat interval from the sending of a heartbeat, and
-	// spins if the interval ends before the answer. Its heartbeats are held for less than the interval.
-	Paced bool
 	// Describes reports whether the client may describe a topic. Topics that it may not describe do not match
 	// its regular expression. nil = the client may describe all topics. Describes may be called after the
 	// request was answered, from any goroutine.

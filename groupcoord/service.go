@@ -20,9 +20,6 @@
 //   - A reply is sent only after the records that it depends on are committed.
 //   - While a partition loads, its requests are answered with
 //     COORDINATOR_LOAD_IN_PROGRESS, never as if the group were empty.
-//   - A held heartbeat is answered once: when the answer changes, when another request arrives on its connection,
-//     when its timer fires, or when the coordinator ends. If the member sends a newer heartbeat, the held one gets
-//     its original answer.
 //
 // To test a change: go test -short ./groupcoord/..., then make simulate-coordinators and
 // make test-subject SUBJECT=groups.

@@ -113,10 +113,6 @@ func ask[Req, Resp any](f func(Req, func(*Resp)), req Req) *Resp {
 	return out
 }
 
-func (h *testCoordinator) heartbeat(r *kmsg.HeartbeatRequest, reply func(*kmsg.HeartbeatResponse)) {
-	h.svc.Heartbeat(Caller{}, r, reply)
-}
-
 func commitOf(group, topic string, version int16, offsets ...int64) *kmsg.OffsetCommitRequest {
 	r := kmsg.NewPtrOffsetCommitRequest()
 	r.Version, r.Group, r.Generation = version, group, -1
@@ -188,7 +184,7 @@ func TestRequestsWhileLoading(t *testing.T) {
 		}
 		beat := kmsg.NewPtrHeartbeatRequest()
 		beat.Group, beat.MemberID = "g", "m"
-		if c := ask(h.heartbeat, beat).ErrorCode; c != 0 {
+		if c := ask(h.svc.Heartbeat, beat).ErrorCode; c != 0 {
 			t.Fatalf("heartbeat while loading: %d", c)
 		}
 		if c := ask(h.svc.SyncGroup, &kmsg.SyncGroupRequest{Group: "g"}).ErrorCode; c != kerr.RebalanceInProgress.Code {
@@ -353,13 +349,13 @@ func TestSessionsWhenTheClockIsSet(t *testing.T) {
 			synctest.Wait()
 			beat := kmsg.NewPtrHeartbeatRequest()
 			beat.Group, beat.MemberID, beat.Generation = "classic", c.member, c.gen
-			if r := ask(h.heartbeat, beat); r.ErrorCode != 0 || m.heartbeat(nil) != 0 {
+			if r := ask(h.svc.Heartbeat, beat); r.ErrorCode != 0 || m.heartbeat(nil) != 0 {
 				t.Fatalf("set by %d ms: %+v, %+v", jump, r, m.last)
 			}
 			h.clock.Set(-jump)
 			h.clock.Advance(6_000)
 			synctest.Wait()
-			if r := ask(h.heartbeat, beat); r.ErrorCode != kerr.UnknownMemberID.Code {
+			if r := ask(h.svc.Heartbeat, beat); r.ErrorCode != kerr.UnknownMemberID.Code {
 				t.Fatalf("set by %d ms: silent for a session, %+v", -jump, r)
 			}
 			h.clock.Advance(39_000)
@@ -400,7 +396,7 @@ func TestACommitRestartsTheSession(t *testing.T) {
 		synctest.Wait()
 		beat := kmsg.NewPtrHeartbeatRequest()
 		beat.Group, beat.MemberID, beat.Generation = "g", c.member, c.gen
-		if r := ask(h.heartbeat, beat); r.ErrorCode != kerr.UnknownMemberID.Code {
+		if r := ask(h.svc.Heartbeat, beat); r.ErrorCode != kerr.UnknownMemberID.Code {
 			t.Fatalf("silent for a session: %+v", r)
 		}
 	})

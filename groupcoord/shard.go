@@ -30,16 +30,16 @@ type shard struct {
 	kinds       []groupKind // in the order of kindTable
 	modernKinds []modernKind
 
-	offsets        *offsets.Store
-	keeper         offsetKeeper
-	claims         claims.Table
-	settlements    settlements
-	loaded         bool
-	heldHeartbeats heldHeartbeats
-	sweep          sweep
-	loggedUnknown  map[int16]struct{} // record types for which a skipped record was already logged
+	offsets       *offsets.Store
+	keeper        offsetKeeper
+	claims        claims.Table
+	settlements   settlements
+	loaded        bool
+	sweep         sweep
+	loggedUnknown map[int16]struct{} // record types for which a skipped record was already logged
 
 	groupsPart, membersPart fair.Part
+	modernMembers           int // this shard's part of counters.modernMembers
 }
 
 func newShard(partition int32, s *Service, image func() modern.Image) *shard {
@@ -203,9 +203,7 @@ func (s *shard) Deadline() (int64, bool) {
 	var d deadline
 	for _, k := range s.kinds {
 		d.add(k.deadline())
-		d.add(0, k.HasNotifications())
 	}
-	d.add(s.heldHeartbeats.deadline())
 	d.add(s.settlements.due.at, s.settlements.due.set)
 	d.add(s.keeper.due.at, s.keeper.due.set)
 	d.add(s.nextSweep())
@@ -227,13 +225,6 @@ func (d *deadline) add(at int64, set bool) {
 // Expire implements runtime.Machine.
 func (s *shard) Expire(now int64) runtime.Outcome {
 	for _, k := range s.kinds {
-		k.releaseNotified()
-	}
-	s.heldHeartbeats.releaseDue(now)
-	if len(s.heldHeartbeats.released) > 0 {
-		return s.heldHeartbeats.decideReady(now)
-	}
-	for _, k := range s.kinds {
 		if at, ok := k.deadline(); ok && at <= now {
 			return k.expire(now)
 		}
@@ -252,7 +243,6 @@ func (s *shard) ShiftDeadlines(ms int64) {
 	for _, k := range s.kinds {
 		k.Shift(ms)
 	}
-	s.heldHeartbeats.shift(ms)
 	s.settlements.shift(ms)
 	s.keeper.due.at += ms
 	s.sweep.next += ms
@@ -262,8 +252,8 @@ func (s *shard) ShiftDeadlines(ms int64) {
 func (s *shard) Unloaded() {
 	s.groupsPart.Set(s.s.tables.Groups, 0, 0)
 	s.membersPart.Set(s.s.tables.Members, 0, 0)
+	s.setModernMembers(0)
 	s.classic.unload()
-	s.heldHeartbeats.failAll(runtime.ErrNotCoordinator)
 	for i, k := range s.kinds {
 		s.count.rebalances[i].Add(k.Rebalances())
 	}

@@ -8,8 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// ShareGroupHeartbeat handles version 1. If c.Hold allows it, the reply is held until there is
-// something new to report to the member.
+// ShareGroupHeartbeat handles version 1.
 func (s *Service) ShareGroupHeartbeat(c Caller, req *kmsg.ShareGroupHeartbeatRequest, reply func(*kmsg.ShareGroupHeartbeatResponse)) {
 	b := &shareHeartbeat{send: reply, HeartbeatRequest: share.HeartbeatRequest{Req: req, ClientID: c.ClientID, Host: c.Host}}
 	if !s.share.Enabled() {
@@ -20,7 +19,7 @@ func (s *Service) ShareGroupHeartbeat(c Caller, req *kmsg.ShareGroupHeartbeatReq
 		b.refuse(bad)
 		return
 	}
-	b.start(b, s, c, req.GroupID, req.MemberID, req.MemberEpoch)
+	b.start(b, s, c, req.GroupID, req.MemberEpoch)
 }
 
 // shareHeartbeat is a ShareGroupHeartbeat that is being handled.
@@ -32,20 +31,17 @@ type shareHeartbeat struct {
 	decision share.Decision
 }
 
-func (b *shareHeartbeat) kind(sh *shard) modernKind { return sh.share }
-
-func (b *shareHeartbeat) decide(sh *shard, wasHeld bool, now int64) (_ *modern.Reply, _ bool, bad *modern.Refusal) {
+func (b *shareHeartbeat) decide(sh *shard, now int64) (_ *modern.Reply, bad *modern.Refusal) {
 	if kind, g := sh.find(b.group); g != nil && kind != sh.share && b.epoch == modern.EpochJoin {
-		return nil, false, notFound(sh.missing(b.group, sh.share))
+		return nil, notFound(sh.missing(b.group, sh.share))
 	}
-	if !wasHeld && b.epoch != modern.EpochLeave {
+	if b.epoch != modern.EpochLeave {
 		if err := sh.admitShareStates(b.admit, b.Req); err != nil {
-			return nil, false, tableIsFull(err)
+			return nil, tableIsFull(err)
 		}
 	}
-	b.WasHeld = wasHeld
 	b.reply, b.decision, bad = sh.share.Heartbeat(&b.HeartbeatRequest, sh.context(now))
-	return &b.reply.Reply, b.decision.Regrouped, bad
+	return &b.reply.Reply, bad
 }
 
 func (b *shareHeartbeat) outcome(sh *shard, then func(int64, error)) runtime.Outcome {

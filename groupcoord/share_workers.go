@@ -9,9 +9,7 @@ import (
 // busy ones that are not in the group, or with none if this broker does not coordinate the group.
 func (s *Service) ShareWorkers(w *extensions.Workers, reply func(gone []string)) {
 	s.do(w.Group, func(sh *shard, now int64) runtime.Outcome {
-		for _, member := range sh.share.Lend(w, sh.context(now)) {
-			sh.heldHeartbeats.releaseMember(w.Group, member)
-		}
+		sh.share.Lend(w, sh.context(now))
 		gone := sh.share.Get(w.Group).Gone(w.Busy)
 		return runtime.Outcome{Done: func(_ int64, err error) {
 			if err != nil {

@@ -57,7 +57,7 @@ func (s *sim) actClassic(c *simClassic) {
 	case "beat":
 		r := kmsg.NewPtrHeartbeatRequest()
 		r.Group, r.MemberID, r.InstanceID, r.Generation = classicGroup, c.member, c.instance, c.gen
-		b.svc.Heartbeat(Caller{}, r, func(r *kmsg.HeartbeatResponse) {
+		b.svc.Heartbeat(r, func(r *kmsg.HeartbeatResponse) {
 			hear(func() { c.waiting = false; c.failed(r.ErrorCode) })
 		})
 	}
@@ -77,7 +77,6 @@ func (s *sim) lost() {
 		if m.out {
 			m.life++
 			m.out, m.full = false, m.epoch > 0
-			m.line = line{}
 		}
 	}
 }
@@ -115,7 +114,7 @@ func (s *sim) beat(m *simModern, givesUp bool) {
 	m.out = true
 	hear := asks(b, &m.life)
 	s.note("%s asks broker %d: epoch %d, reads %v, all %v, gives up %v", m.id, b.id, m.epoch, m.reads, m.full, givesUp)
-	b.svc.ConsumerGroupHeartbeat(Caller{ClientID: "c", Host: "/h", Hold: m.line.hold}, q, func(a *kmsg.ConsumerGroupHeartbeatResponse) {
+	b.svc.ConsumerGroupHeartbeat(Caller{ClientID: "c", Host: "/h"}, q, func(a *kmsg.ConsumerGroupHeartbeatResponse) {
 		hear(func() {
 			m.out = false
 			m.hear(a)

@@ -19,7 +19,7 @@ var (
 var rareInSim = []string{
 	"a broker is killed", "a leader goes before its records are committed", "a coordinator is elected again",
 	"somebody asks while the coordinator loads", "a former leader is asked", "the log is compacted", "an append is refused",
-	"an offset is committed", "offsets are fetched", "a new topic is made", "a held heartbeat is released",
+	"an offset is committed", "offsets are fetched", "a new topic is made",
 }
 
 // simRun runs the simulation with one seed until it ends or a rule is violated.
@@ -144,10 +144,6 @@ func (s *sim) member() {
 			s.leaveModern(i)
 		case op == 1: // the member crashes and restarts; it keeps only its member id
 			m.reader = reader{id: m.id, life: m.life + 1}
-		case op < 4 && m.line.release != nil:
-			s.hit("a held heartbeat is released")
-			m.line.release()
-			synctest.Wait()
 		case op < 9 && len(m.reads) > 0:
 			s.commits(modernGroup, m.id, nil, m.epoch, m.reads[0])
 		default:

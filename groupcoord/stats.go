@@ -18,6 +18,7 @@ const readChunk = 256
 type counters struct {
 	committed, expired, deleted atomic.Uint64   // offsets
 	rebalances                  []atomic.Uint64 // in the order of kindTable
+	modernMembers               atomic.Int64    // of consumer, share and streams groups
 }
 
 // Stats are the metrics of the coordinator: kafka.server:type=group-coordinator-metrics
@@ -41,7 +42,6 @@ type Stats struct {
 	StreamsRebalances  uint64 // streams-group-rebalance-count
 
 	StreamsWarmups int // tasks that warm up now
-	HeldHeartbeats int // heartbeats that are held now
 }
 
 // Stats returns the metrics of all loaded partitions. It waits for each shard in turn.
@@ -69,7 +69,6 @@ func (sh *shard) addTo(out *Stats) {
 	}
 	out.Offsets += sh.offsets.Len()
 	out.StreamsWarmups += sh.streams.Warmups()
-	out.HeldHeartbeats += sh.heldHeartbeats.count
 }
 
 // GroupInfo describes a group and its committed offsets.

@@ -8,13 +8,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// StreamsGroupHeartbeat handles versions 0–1. If c.Hold allows it, the reply is held until there is
-// something new to report. The reply comes with the internal topics that the caller must create; the
-// caller must not change their list.
+// StreamsGroupHeartbeat handles versions 0–1. The reply comes with the internal topics that the
+// caller must create; the caller must not change their list.
 func (s *Service) StreamsGroupHeartbeat(c Caller, req *kmsg.StreamsGroupHeartbeatRequest,
 	reply func(r *kmsg.StreamsGroupHeartbeatResponse, create []kmsg.CreateTopicsRequestTopic),
 ) {
-	b := &streamsHeartbeat{send: reply, HeartbeatRequest: streams.HeartbeatRequest{Req: req, ClientID: c.ClientID, Host: c.Host, Connection: c.Connection, Paced: c.Paced && s.holds(c)}}
+	b := &streamsHeartbeat{send: reply, HeartbeatRequest: streams.HeartbeatRequest{Req: req, ClientID: c.ClientID, Host: c.Host, Connection: c.Connection}}
 	if !s.streamsProtocol() {
 		b.refuse(&modern.Refusal{Error: kerr.UnsupportedVersion})
 		return
@@ -23,7 +22,7 @@ func (s *Service) StreamsGroupHeartbeat(c Caller, req *kmsg.StreamsGroupHeartbea
 		b.refuse(bad)
 		return
 	}
-	b.start(b, s, c, req.Group, req.MemberID, req.MemberEpoch)
+	b.start(b, s, c, req.Group, req.MemberEpoch)
 }
 
 // streamsHeartbeat is a StreamsGroupHeartbeat that is being handled.
@@ -35,20 +34,17 @@ type streamsHeartbeat struct {
 	decision streams.Decision
 }
 
-func (b *streamsHeartbeat) kind(sh *shard) modernKind { return sh.streams }
-
 // decide handles the heartbeat. A member that joins an empty classic group replaces that group, and keeps its offsets.
-func (b *streamsHeartbeat) decide(sh *shard, wasHeld bool, now int64) (_ *modern.Reply, exclusive bool, bad *modern.Refusal) {
+func (b *streamsHeartbeat) decide(sh *shard, now int64) (_ *modern.Reply, bad *modern.Refusal) {
 	var before []runtime.Record
 	if kind, g := sh.find(b.group); g != nil && kind != sh.streams && b.epoch == modern.EpochJoin {
 		if kind != sh.classic || !g.IsEmpty() {
-			return nil, false, notFound(sh.missing(b.group, sh.streams))
+			return nil, notFound(sh.missing(b.group, sh.streams))
 		}
 		before = g.Tombstones()
 	}
-	b.WasHeld = wasHeld
 	b.reply, b.decision, bad = sh.streams.Heartbeat(&b.HeartbeatRequest, before, sh.context(now))
-	return &b.reply.Reply, b.reply.Assignment || b.reply.Regrouped, bad
+	return &b.reply.Reply, bad
 }
 
 func (b *streamsHeartbeat) outcome(sh *shard, then func(int64, error)) runtime.Outcome {

@@ -24,7 +24,7 @@ const (
 )
 
 // StreamsGroupHeartbeat, versions 0 and 1: with this request, members join a streams group, report their
-// tasks and leave the group (KIP-1071). The response may be held until the member's assignment changes.
+// tasks and leave the group (KIP-1071).
 // If the topology has internal topics that do not exist, the broker creates them as the client.
 //
 // v1: the acceptable recovery lag has 64 bits; the coordinator may ask for a description of the topology.
@@ -36,8 +36,9 @@ func newStreamsGroupHeartbeat(g Groups, creator *forward.InternalTopics, authori
 			return
 		}
 		origin := forward.OriginOf(c)
-		g.StreamsGroupHeartbeat(memberCaller(c), r, func(resp *kmsg.StreamsGroupHeartbeatResponse, missing []kmsg.CreateTopicsRequestTopic) {
+		g.StreamsGroupHeartbeat(caller(c), r, func(resp *kmsg.StreamsGroupHeartbeatResponse, missing []kmsg.CreateTopicsRequestTopic) {
 			countJoin(c, r.Group, r.MemberEpoch == 0, resp.ErrorCode)
+			pauseRetry(c, resp.ErrorCode)
 			if len(missing) == 0 {
 				c.Reply(resp)
 				return

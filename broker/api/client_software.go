@@ -5,7 +5,6 @@ import "strings"
 // The names that clients give their software in ApiVersions (KIP-511). An answer that relies on the behaviour of one
 // library goes only to that library. A client with another name gets:
 //
-//	heartbeats                        not held, because the client may wait for the answer
 //	an abort without a transaction    Kafka's error, because a commit may be under way on another connection
 //	Metadata                          no fenced brokers
 //	ShareFetch                        the whole wait; a fetch is no sign that the worker is free

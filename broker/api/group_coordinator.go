@@ -28,7 +28,7 @@ type Groups interface {
 	PartitionOf(group string) int32
 	JoinGroup(groupcoord.Caller, *kmsg.JoinGroupRequest, func(*kmsg.JoinGroupResponse))
 	SyncGroup(*kmsg.SyncGroupRequest, func(*kmsg.SyncGroupResponse))
-	Heartbeat(groupcoord.Caller, *kmsg.HeartbeatRequest, func(*kmsg.HeartbeatResponse))
+	Heartbeat(*kmsg.HeartbeatRequest, func(*kmsg.HeartbeatResponse))
 	LeaveGroup(*kmsg.LeaveGroupRequest, func(*kmsg.LeaveGroupResponse))
 	DescribeGroups(*kmsg.DescribeGroupsRequest, func(*kmsg.DescribeGroupsResponse))
 	ListGroups(*kmsg.ListGroupsRequest, func(*kmsg.ListGroupsResponse))

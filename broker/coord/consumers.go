@@ -8,6 +8,7 @@ import (
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/groupcoord"
 	"github.com/gregorbroker/gregor/groupcoord/modern"
+	"github.com/gregorbroker/gregor/internal/machine"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -95,7 +96,7 @@ func consumerConfig(c *groupcoord.Config, v *configs.Values) {
 	c.ConsumerHeartbeatInterval = v.Int(prop.GroupConsumerHeartbeatIntervalMs)
 	c.ConsumerRegexRefresh = int64(v.Int(prop.GroupConsumerRegexRefreshIntervalMs))
 	c.RebalanceInterval = v.Int(prop.GregorGroupRebalanceHeartbeatIntervalMs)
-	c.MaxHeartbeatHold = v.Long(prop.GregorGroupHeartbeatHoldMaxMs)
+	c.HeartbeatsPerSecond = groupcoord.HeartbeatsPerSecond(machine.Cores())
 	policy := strings.ToUpper(v.String(prop.GroupConsumerMigrationPolicy))
 	c.ConsumerUpgrade = policy == "UPGRADE" || policy == "BIDIRECTIONAL"
 	c.ConsumerDowngrade = policy == "DOWNGRADE" || policy == "BIDIRECTIONAL"

@@ -35,7 +35,6 @@ var others = map[string]string{
 	"group.max.session.timeout.ms":                 "70000",
 	"group.max.size":                               "9",
 	"group.min.session.timeout.ms":                 "100",
-	"gregor.group.heartbeat.hold.max.ms":           "0",
 	"gregor.group.rebalance.heartbeat.interval.ms": "0",
 	"offset.metadata.max.bytes":                    "1",
 	"offsets.commit.timeout.ms":                    "1",

@@ -16,12 +16,11 @@ type Config struct {
 
 // Groups holds the classic groups of one shard.
 type Groups struct {
-	cfg           Config
-	byID          map[string]*Group
-	timers        timer.Queue[timerTarget]
-	completed     uint64 // number of completed rebalances
-	notifications []notification
-	totals        totals
+	cfg       Config
+	byID      map[string]*Group
+	timers    timer.Queue[timerTarget]
+	completed uint64 // number of completed rebalances
+	totals    totals
 }
 
 // New returns the Groups of one shard, which contain no group yet.
@@ -167,7 +166,6 @@ func (gs *Groups) remove(g *Group) {
 	gs.timers.Cancel(&g.joinTimer)
 	gs.timers.Cancel(&g.syncTimer)
 	gs.timers.Cancel(&g.amendTimer)
-	gs.notify(g, "")
 	delete(gs.byID, g.ID)
 }
 

@@ -25,7 +25,6 @@ func (gs *Groups) prepare(g *Group, reason string, now int64, e *Effects) {
 	gs.timers.Cancel(&g.syncTimer)
 	initial := g.state == Empty
 	g.enter(PreparingRebalance, now)
-	gs.notify(g, "")
 	g.history.Begin(g.generation, g.generation+1, reason, now)
 	e.log(g, "preparing to rebalance: "+reason)
 	g.delay = initialDelay{}

@@ -7,12 +7,21 @@ import (
 
 // Heartbeat handles a Heartbeat. The caller has checked the group id.
 func (gs *Groups) Heartbeat(req *kmsg.HeartbeatRequest, now int64) *kerr.Error {
-	err := gs.CheckHeartbeat(req)
-	if err == nil || err == kerr.RebalanceInProgress {
-		g := gs.byID[req.Group]
-		gs.restartSession(g, g.members.byID[req.MemberID], now)
+	g := gs.byID[req.Group]
+	if g == nil {
+		return kerr.UnknownMemberID
 	}
-	return err
+	if err := g.check(req.MemberID, req.InstanceID); err != nil {
+		return err
+	}
+	if !g.isCurrent(req.Generation) {
+		return kerr.IllegalGeneration
+	}
+	gs.restartSession(g, g.members.byID[req.MemberID], now)
+	if g.state == PreparingRebalance {
+		return kerr.RebalanceInProgress
+	}
+	return nil
 }
 
 // Leave handles a LeaveGroup of one or more members, in the form of version 3 and later.
@@ -93,7 +102,6 @@ func (gs *Groups) removeMember(g *Group, m *Member, e *Effects) {
 	g.answerJoin(m, joinError("", kerr.UnknownMemberID.Code), e)
 	g.answerSync(m, syncError(kerr.UnknownMemberID.Code), e)
 	gs.timers.Cancel(&m.sessionTimer)
-	gs.notify(g, m.ID)
 	g.dropMember(m)
 }
 

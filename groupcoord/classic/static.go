@@ -101,7 +101,6 @@ func (gs *Groups) swap(g *Group, old *Member, id string, now int64, e *Effects) 
 	g.answerJoin(old, joinError(old.ID, kerr.FencedInstanceID.Code), e)
 	g.answerSync(old, syncError(kerr.FencedInstanceID.Code), e)
 	gs.timers.Cancel(&old.sessionTimer)
-	gs.notify(g, old.ID)
 	m := &Member{
 		ID: id, InstanceID: old.InstanceID, ClientID: old.ClientID, Host: old.Host,
 		RebalanceTimeout: old.RebalanceTimeout, SessionTimeout: old.SessionTimeout,

@@ -59,7 +59,6 @@ func (c *crowd) append(t testing.TB, list []runtime.Record) {
 	for _, r := range list {
 		replay(t, c.gs, r, false, c.at.Now)
 	}
-	c.gs.TakeNotifications(func(string, string) {})
 	c.gs.TakeEvents()
 }
 

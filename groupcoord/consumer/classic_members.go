@@ -6,7 +6,6 @@ import (
 
 	"github.com/gregorbroker/gregor/groupcoord/modern"
 	"github.com/gregorbroker/gregor/groupcoord/records"
-	"github.com/gregorbroker/gregor/protocol/configs/clienttimes"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -235,27 +234,6 @@ func (gs *Groups) HeartbeatClassic(g *Group, r *kmsg.HeartbeatRequest, now int64
 	}
 	m.RestartSession(now)
 	return gs.checkRejoin(g, m, now)
-}
-
-// CheckClassic handles a Heartbeat for the second time, before a delayed answer is sent, because the
-// answer may have changed. It does not restart the session timeout, because HeartbeatClassic restarted
-// the timeout when the Heartbeat arrived.
-func (gs *Groups) CheckClassic(g *Group, r *kmsg.HeartbeatRequest, now int64) *kerr.Error {
-	m, bad := g.heartbeatSender(r)
-	if bad != nil {
-		return bad
-	}
-	return gs.checkRejoin(g, m, now)
-}
-
-// MaxHoldClassic does the same as MaxHold, for a member that uses the classic protocol. Such a member
-// has its own session timeout.
-func (gs *Groups) MaxHoldClassic(g *Group, member string) int64 {
-	m := g.Member(member)
-	if m == nil || m.Classic == nil {
-		return 0
-	}
-	return min(gs.MaxHold(g.ID), clienttimes.ClassicHold, int64(m.SessionTimeout()/3))
 }
 
 // checkRejoin returns REBALANCE_IN_PROGRESS if the member has to rejoin.

@@ -5,7 +5,7 @@
 //
 // # Reconciliation
 //
-// The package modern has the epochs, sessions and notifications.
+// The package modern has the epochs and sessions.
 //
 //	a change ──▶ group epoch + 1 ──▶ target assignment ──▶ each member, by its heartbeats:
 //

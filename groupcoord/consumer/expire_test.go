@@ -60,28 +60,6 @@ func TestFencingIsRetriedAfterAFailedAppend(t *testing.T) {
 	}
 }
 
-// A member acknowledges its empty first assignment while it starts the second one. The heartbeat is held until
-// another member joins.
-func TestHeldReportRevokesNothing(t *testing.T) {
-	s := newSearcher(t)
-	s.change(func(w *testImage) {
-		t0 := w.topics["t0"]
-		t0.Partitions = 2
-		w.topics["t0"] = t0
-	})
-	r := kmsg.NewPtrConsumerGroupHeartbeatRequest()
-	r.Version, r.Group, r.MemberID, r.MemberEpoch, r.RebalanceTimeoutMillis = 1, "g", "a", s.beats("a", modern.EpochJoin).Epoch, -1
-	r.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{}
-	b := s.beats("b", modern.EpochJoin)
-	s.after(200)
-	g := s.gs.Get("g")
-	_, d, _ := s.gs.Heartbeat(g, &HeartbeatRequest{Req: r, ClientID: "c", Host: "h", WasHeld: true}, nil, s.at)
-	s.write(d)
-	if s.beats("b", b.Epoch); g.Member("a").Status != MemberUnrevoked || len(g.Member("b").Assigned) > 0 {
-		t.Fatal(picture(s.gs))
-	}
-}
-
 // The member's outdated report equals its next assignment, which is empty.
 func TestRevocationWaitsForANewerReport(t *testing.T) {
 	s := newSearcher(t)

@@ -20,10 +20,6 @@ type HeartbeatRequest struct {
 	Connection uint32 // later connections have higher numbers
 	// NewID is the new member id for a client that sends no member id.
 	NewID string
-	// WasHeld is true if the answer to the heartbeat was delayed, and the heartbeat is now handled for the
-	// second time. The member's session is not restarted this time, because the session timeout began when
-	// the heartbeat arrived. The partitions that it reports may be outdated.
-	WasHeld bool
 	// Describes reports whether the client may describe a topic; nil = all topics.
 	Describes func(topic string) bool
 }
@@ -76,7 +72,7 @@ func (gs *Groups) Heartbeat(g *Group, b *HeartbeatRequest, before []runtime.Reco
 	}
 	r := b.Req
 	m := g.Member(r.MemberID)
-	if m != nil && !b.WasHeld {
+	if m != nil {
 		revoked := m.Status == MemberUnrevoked && !b.reported().intersects(m.Revoking)
 		if bad := m.reports.Admit(b.Connection, revoked || r.MemberEpoch == modern.EpochJoin); bad != nil {
 			return Reply{}, Decision{}, bad
@@ -84,9 +80,7 @@ func (gs *Groups) Heartbeat(g *Group, b *HeartbeatRequest, before []runtime.Reco
 	}
 	missed := m != nil && m.mayLackAssignment(b)
 	if m != nil && !missed && idle(g, m, b) {
-		if !b.WasHeld {
-			m.RestartSession(ctx.Now)
-		}
+		m.RestartSession(ctx.Now)
 		m.recordReport(b)
 		g.setDescribes(m.regex(), b, ctx.Now)
 		return g.nothingNew(m, ctx.Now), Decision{}, nil
@@ -96,7 +90,7 @@ func (gs *Groups) Heartbeat(g *Group, b *HeartbeatRequest, before []runtime.Reco
 	d, bad := c.admit(b)
 	if bad == nil {
 		was = d.MemberState
-		if d.old != nil && d.replaces == nil && !b.WasHeld {
+		if d.old != nil && d.replaces == nil {
 			d.old.RestartSession(ctx.Now)
 		}
 		bad = c.heartbeat(b, d)
@@ -126,13 +120,8 @@ func (gs *Groups) AssignmentSent(group, member string, connection uint32) {
 	}
 }
 
-// reported returns the partitions that the member reports now.
-func (b *HeartbeatRequest) reported() ReportedPartitions {
-	if b.WasHeld {
-		return nil
-	}
-	return b.Req.Topics
-}
+// reported returns the partitions that the member reports.
+func (b *HeartbeatRequest) reported() ReportedPartitions { return b.Req.Topics }
 
 // recordReport updates m.reports.
 func (m *Member) recordReport(b *HeartbeatRequest) {
@@ -396,7 +385,7 @@ func (c *change) reconcile(d *draft, to goal, changed bool, reported ReportedPar
 		return nil
 	}
 	if d.old != nil && d.replaces == nil && d.Status == MemberUnreleased {
-		d.old.settled = true // until the member is notified
+		d.old.settled = true // until a partition is released, or its target changes
 	}
 	return nil
 }
@@ -420,7 +409,7 @@ func (d *draft) mayTake(s *step, next *MemberState, now int64) bool {
 }
 
 // intervalOf returns a member's heartbeat interval in ms. The members that wait for partitions have a short one also in a very
-// large group, because their heartbeats cannot always be held.
+// large group.
 func (g *Group) intervalOf(id string, m *MemberState, now int64) int32 {
 	if g.State() == Stable {
 		return g.Interval(true, now)
@@ -428,7 +417,7 @@ func (g *Group) intervalOf(id string, m *MemberState, now int64) int32 {
 	if _, hasTarget := g.targets[id]; hasTarget && m.Status != MemberUnreleased {
 		return g.Interval(false, now)
 	}
-	return g.ShortInterval(g.unreleased + max(len(g.List)-len(g.targets), 0))
+	return g.WaitInterval(g.unreleased + max(len(g.List)-len(g.targets), 0))
 }
 
 // nothingNew answers an idle heartbeat.

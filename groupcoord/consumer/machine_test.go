@@ -338,7 +338,6 @@ func (m *machine) append(d Decision) bool {
 	if !ok {
 		m.gs.Failed(d, m.at.Now)
 	}
-	m.gs.TakeNotifications(func(string, string) {})
 	m.gs.TakeEvents()
 	return ok
 }

@@ -100,9 +100,6 @@ func (w *recordReplay) assignmentEpoch(v *records.ConsumerGroupTargetAssignmentM
 			g.reconciled++
 		}
 	}
-	if !w.loading {
-		g.NotifyAll()
-	}
 }
 
 func (w *recordReplay) target(id string, v *records.ConsumerGroupTargetAssignmentMemberValue) {
@@ -116,9 +113,6 @@ func (w *recordReplay) target(id string, v *records.ConsumerGroupTargetAssignmen
 	g.retarget(id, old.assignment, g.targets[id].assignment)
 	if m := g.Member(id); m != nil {
 		m.settled = false
-		if !w.loading {
-			m.Notify()
-		}
 	}
 }
 
@@ -334,8 +328,8 @@ func (w OwnedTopic) sorted() OwnedTopic {
 	return out
 }
 
-// setMemberState updates a member and the owners of its partitions. It notifies members
-// that wait for released partitions.
+// setMemberState updates a member and the owners of its partitions. Members that wait for
+// released partitions are no longer settled.
 func (g *Group) setMemberState(m *Member, to MemberState) {
 	old := m.MemberState
 	if old.reconciledTo(g.AssignmentEpoch) {
@@ -377,7 +371,9 @@ func (g *Group) setMemberState(m *Member, to MemberState) {
 	to.Revoking.each(own)
 	free := func(tp ids.TopicIDPartition) {
 		if p := g.partitions[tp]; p.owner == nil && p.target != "" {
-			g.notifyReleased(p.target)
+			if waiting := g.Member(p.target); waiting != nil {
+				waiting.settled = false
+			}
 		}
 	}
 	old.Assigned.each(free)

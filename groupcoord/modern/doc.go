@@ -3,7 +3,7 @@
 //
 // The package of each kind embeds three types, and adds its requests, records and assignments:
 //
-//	Table   the groups of one shard, with their timers, notifications and log events
+//	Table   the groups of one shard, with their timers and log events
 //	Group   epochs, members by id and by instance id, settings, the history of rebalances
 //	Member  the session and the other deadlines after which a member is fenced
 //

@@ -83,7 +83,7 @@ func (g *Group[M]) AddMember(id string, m M) {
 	g.table.withMembers[g.ID] = struct{}{}
 }
 
-// RemoveMember removes a member, stops its timers and notifies it.
+// RemoveMember removes a member, and stops its timers.
 func (g *Group[M]) RemoveMember(m M) {
 	base := m.member()
 	base.stopTimers()
@@ -95,7 +95,6 @@ func (g *Group[M]) RemoveMember(m M) {
 		delete(g.table.withMembers, g.ID)
 	}
 	base.removed = true
-	base.Notify()
 }
 
 // SetInstance makes a member static, or dynamic if the instance id is nil.
@@ -136,16 +135,32 @@ func (g *Group[M]) EarliestAssignment(now int64) int64 {
 // beatsPerSecond bounds the heartbeats per second of one group during a rebalance.
 const beatsPerSecond = 5000
 
-// RebalanceInterval returns the heartbeat interval during a rebalance, in ms.
-func (g *Group[M]) RebalanceInterval() int32 { return g.ShortInterval(len(g.List)) }
+// waitInterval is the heartbeat interval, in ms, of a member that waits for partitions. Nobody reads them meanwhile.
+const waitInterval = 100
 
-// ShortInterval returns the shortest heartbeat interval, in ms, that this number of members may use at the same time.
-func (g *groupState) ShortInterval(members int) int32 {
+// veryLargeGroup is the number of members above which a group is very large.
+const veryLargeGroup = 1000
+
+// IsVeryLarge reports whether the members whose partitions stay are in no hurry to reach a new epoch.
+func (g *Group[M]) IsVeryLarge() bool { return len(g.List) > veryLargeGroup }
+
+// RebalanceInterval returns the heartbeat interval during a rebalance, in ms.
+func (g *Group[M]) RebalanceInterval() int32 {
+	return g.shortInterval(g.table.rules.RebalanceInterval, len(g.List))
+}
+
+// WaitInterval returns the heartbeat interval, in ms, of each of this many members that wait for partitions.
+func (g *groupState) WaitInterval(members int) int32 {
+	return g.shortInterval(min(g.table.rules.RebalanceInterval, waitInterval), members)
+}
+
+// shortInterval returns the wanted interval, or the shortest that this many members may use at the same time.
+func (g *groupState) shortInterval(wanted int32, members int) int32 {
 	own := g.Settings().HeartbeatInterval
-	if g.table.rules.RebalanceInterval <= 0 {
+	if wanted <= 0 {
 		return own
 	}
-	return min(own, max(g.table.rules.RebalanceInterval, int32(members*1000/beatsPerSecond)))
+	return min(own, max(wanted, int32(members*1000/beatsPerSecond)))
 }
 
 // Interval returns the heartbeat interval in ms. The interval is short during a rebalance and for some

@@ -9,7 +9,7 @@ const (
 	EpochLeaveStatic = -2 // a static member leaves temporarily
 )
 
-// Member is the part of a member that all kinds have: its id, deadlines and notification.
+// Member is the part of a member that all kinds have: its id and deadlines.
 type Member struct {
 	ID string
 	// OwnSessionTimeout, in ms, replaces the group's setting unless it is 0. Only members of the classic
@@ -18,9 +18,7 @@ type Member struct {
 
 	in       *groupState
 	instance *string
-	interval int32 // ms, as in the last answer to a paced member
 	removed  bool
-	notified bool // in tableState.notifications
 	timers   [stepCount]Timer
 
 	contestedAt int64 // ms, when another client asked for the member's instance id

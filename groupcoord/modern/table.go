@@ -42,13 +42,12 @@ type tableState struct {
 	// InlineSize is the sum of members and partitions from which a group assigns in a Job.
 	InlineSize int
 
-	rules         Rules
-	withMembers   map[string]struct{} // changes of topics and settings concern only these groups
-	timers        timer.Queue[deadline]
-	notifications []*Member  // whose next heartbeat will have a new answer
-	events        []LogEvent // caused by replayed records
-	rebalances    uint64
-	members       int
+	rules       Rules
+	withMembers map[string]struct{} // changes of topics and settings concern only these groups
+	timers      timer.Queue[deadline]
+	events      []LogEvent // caused by replayed records
+	rebalances  uint64
+	members     int
 	// settingsVersion grows when settings change. A group with an older version reads its
 	// settings again.
 	settingsVersion uint64
@@ -103,7 +102,6 @@ func (t *Table[G, M]) Remove(g G) {
 	base := g.group()
 	for _, m := range base.List {
 		m.member().stopTimers()
-		m.member().Notify()
 	}
 	t.timers.Cancel(&base.wakeTimer)
 	base.stored = false
@@ -148,23 +146,4 @@ func (t *tableState) TakeEvents() []LogEvent {
 	out := t.events
 	t.events = nil
 	return out
-}
-
-// MaxHold returns how long a heartbeat to the group may be held, in ms: the member's
-// heartbeat interval, but at most a third of its session timeout.
-func (t *Table[G, M]) MaxHold(group string) int64 {
-	g, ok := t.byID[group]
-	if !ok {
-		return 0
-	}
-	s := g.group().Settings()
-	return int64(min(s.HeartbeatInterval, s.SessionTimeout/3))
-}
-
-// RebalanceInterval returns the heartbeat interval of a group's members during a rebalance, in ms.
-func (t *Table[G, M]) RebalanceInterval(group string) int32 {
-	if g, ok := t.byID[group]; ok {
-		return g.group().RebalanceInterval()
-	}
-	return t.rules.RebalanceInterval
 }

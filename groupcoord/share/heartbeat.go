@@ -14,9 +14,6 @@ type HeartbeatRequest struct {
 	Req      *kmsg.ShareGroupHeartbeatRequest
 	ClientID string
 	Host     string
-	// WasHeld is true if the heartbeat was held and is now handled a second time. In this case, the
-	// member's session is not restarted, because it was already restarted when the heartbeat arrived.
-	WasHeld bool
 }
 
 // Reply is the answer to a heartbeat.
@@ -64,7 +61,7 @@ func (gs *Groups) Heartbeat(b *HeartbeatRequest, ctx modern.DecisionContext) (Re
 	if bad := g.admit(r); bad != nil {
 		return Reply{}, Decision{}, bad
 	}
-	if m != nil && !b.WasHeld {
+	if m != nil {
 		m.RestartSession(ctx.Now)
 		g.heard(m, ctx.Now)
 	}

@@ -22,11 +22,11 @@ func (g *Group) Gone(members []string) []string {
 	return slices.DeleteFunc(slices.Clone(members), func(id string) bool { return g != nil && g.Member(id) != nil })
 }
 
-// Lend divides idle members among the partitions whose jobs wait, and returns the members that must be told.
-func (gs *Groups) Lend(w *extensions.Workers, ctx modern.DecisionContext) (borrowers []string) {
+// Lend divides idle members among the partitions whose jobs wait. They learn of it with their next heartbeats.
+func (gs *Groups) Lend(w *extensions.Workers, ctx modern.DecisionContext) {
 	g := gs.Get(w.Group)
 	if g == nil || g.overlap != assignor.Wide {
-		return nil
+		return
 	}
 	c := &change{gs: gs, g: g, ctx: ctx}
 	idle := slices.Clone(w.Idle)
@@ -36,13 +36,11 @@ func (gs *Groups) Lend(w *extensions.Workers, ctx modern.DecisionContext) (borro
 		wanted := min(2*u.Jobs, int64((len(idle)+left-1)/left))
 		for j := len(idle) - 1; j >= 0 && wanted > 0; j-- {
 			if c.lend(g.Member(idle[j]), ids.TopicIDPartition{Topic: u.TopicID, Partition: u.Partition}) {
-				borrowers = append(borrowers, idle[j])
 				idle = slices.Delete(idle, j, j+1)
 				wanted--
 			}
 		}
 	}
-	return borrowers
 }
 
 // lend gives a partition to a member that may read it and does not have it yet. m may be nil.

@@ -97,9 +97,6 @@ func (w *recordReplay) assignmentEpoch(v *records.ShareGroupTargetAssignmentMeta
 	if v != nil {
 		w.g.AssignmentEpoch, w.g.AssignedAt = v.AssignmentEpoch, v.AssignmentTimestamp
 	}
-	if !w.loading {
-		w.g.NotifyAll()
-	}
 	w.wakeGroup() // the group may have changed while a job computed the assignment
 }
 
@@ -113,9 +110,6 @@ func (w *recordReplay) target(id string, v *records.ShareGroupTargetAssignmentMe
 		out = append(out, assignor.TopicPartitions{Topic: t.TopicID, Partitions: t.Partitions})
 	}
 	w.g.targets[id] = inOrder(out)
-	if m := w.g.Member(id); m != nil && !w.loading {
-		m.Notify()
-	}
 }
 
 // inOrder sorts an assignment that another broker may have written, and removes topics without

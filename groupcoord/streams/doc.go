@@ -2,7 +2,7 @@
 // Streams application. They send their topology, the coordinator derives tasks from it, and each member
 // changes from its current tasks to its target at its own pace. The package is pure: time, topics and
 // requests are arguments, records and replies are results, and only Replay changes the replicated state.
-// The package modern has the epochs, sessions and notifications.
+// The package modern has the epochs and sessions.
 //
 //	topology + topics ─▶ tasks ─▶ target of each member ─▶ goal of each member ─▶ assigned tasks
 //	       package topology    package sticky          plan.go              reconcile.go
@@ -18,7 +18,7 @@
 //     version 0, which reports no offsets.
 //   - A member keeps its warm-up until the owner has released the task, and then gets the task in one answer. The
 //     client would close its stores in a step that has neither.
-//   - A member with warm-ups sends a heartbeat every 100 ms, and none is held. Each one reports its progress, and the
+//   - A member with warm-ups sends a heartbeat every 100 ms. Each one reports its progress, and the
 //     first one after the release starts the task.
 //
 // # Invariants

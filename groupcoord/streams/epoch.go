@@ -33,7 +33,7 @@ type change struct {
 	delayed                bool                // the initial delay is running
 	targets                map[string]holdings // nil unless the decision has computed them
 	members                []*Member           // to which these targets were assigned
-	// awaitsReport says that a revocation waits for a newer report of the member, which a held heartbeat would delay.
+	// awaitsReport says that a revocation waits for a newer report of the member.
 	awaitsReport bool
 }
 

@@ -19,10 +19,6 @@ type HeartbeatRequest struct {
 	ClientID   string
 	Host       string
 	Connection uint32 // later connections have higher numbers
-	// WasHeld is true if the heartbeat was held and is now handled a second time. Its session has begun
-	// when it arrived, and the tasks that it reports may be outdated.
-	WasHeld bool
-	Paced   bool // see modern.Table.Pace
 }
 
 // Heartbeat handles a StreamsGroupHeartbeat. If the group does not exist, a member that joins creates it.
@@ -67,10 +63,8 @@ func (c *change) admit(b *HeartbeatRequest) (bad *modern.Refusal) {
 		return bad
 	}
 	m := c.old
-	if !b.WasHeld {
-		if bad = m.reports.Admit(b.Connection, m.status == unrevoked && !reportedBy(r).mayHold(m.revoking)); bad != nil {
-			return bad
-		}
+	if bad = m.reports.Admit(b.Connection, m.status == unrevoked && !reportedBy(r).mayHold(m.revoking)); bad != nil {
+		return bad
 	}
 	// The member may send its previous epoch if the answer with the new epoch was lost. All tasks that it
 	// reports must then still be assigned to it.
@@ -114,12 +108,9 @@ func (c *change) join(r *kmsg.StreamsGroupHeartbeatRequest) *modern.Refusal {
 func (c *change) heartbeat(b *HeartbeatRequest) (Reply, *modern.Refusal) {
 	r, g, d := b.Req, c.g, c.draft
 	was := d.assigned
-	var reported *reportedTasks
-	if !b.WasHeld {
-		reported = reportedBy(r)
-		if bad := c.accept(b, reported); bad != nil {
-			return Reply{}, bad
-		}
+	reported := reportedBy(r)
+	if bad := c.accept(b, reported); bad != nil {
+		return Reply{}, bad
 	}
 	if reported != nil && r.MemberEpoch == d.epoch && d.status != unrevoked && !reported.differsFrom(was) {
 		d.confirmed = true
@@ -138,9 +129,7 @@ func (c *change) heartbeat(b *HeartbeatRequest) (Reply, *modern.Refusal) {
 		c.gs.joining[g.ID] = joiner{g, d.ID, d.memberMemory, g.IsEmpty()}
 		return reply, nil
 	}
-	if !b.WasHeld {
-		c.old.RestartSession(c.ctx.Now)
-	}
+	c.old.RestartSession(c.ctx.Now)
 	learned := d.noWarmups != c.old.noWarmups
 	c.old.memberMemory = d.memberMemory
 	if learned || r.TaskOffsets != nil || r.TaskEndOffsets != nil {
@@ -250,7 +239,6 @@ func (c *change) acceptTopology(t *topology.Topology) *modern.Refusal {
 func (g *Group) requestShutdown(member string) {
 	if g.shutdownBy == "" {
 		g.shutdownBy = member
-		g.NotifyAll()
 	}
 }
 

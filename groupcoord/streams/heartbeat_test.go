@@ -33,25 +33,22 @@ func TestMissingSourceTopicKeepsTheInterval(t *testing.T) {
 			t.Fatalf("%+v", a.last)
 		}
 	}
-	w.gs.TakeNotifications(func(string, string) {})
 	w.topics["plain"] = 1
 	w.gs.TopicsChanged([]string{"plain"}, true, w.ctx())
-	if w.pass(0); !w.gs.HasNotifications() {
-		t.Fatal("a held heartbeat would not learn of the topic")
-	}
+	w.pass(0)
 	if w.rounds(1, a); a.last.Status == nil || len(a.last.Status) > 0 || len(a.has) != 3 {
 		t.Fatalf("%+v", a.last)
 	}
 }
 
-// The member may have lost the answer with its tasks. If it only has not started them yet, a held
-// heartbeat would later seem to confirm their revocation.
+// The member may have lost the answer with its tasks. If it only has not started them yet, the same
+// report would later seem to confirm their revocation.
 func TestReportOfOtherTasksIsAnsweredWithTheAssignedOnes(t *testing.T) {
 	w, a := newWorld(t, 2, 2), newThread("a", "pa")
 	w.beat(a, false)
 	a.reported = false
-	held := &HeartbeatRequest{Req: w.request(a), ClientID: "c", Host: "/h"}
-	if reply, _, _ := w.gs.Heartbeat(held, nil, w.ctx()); reply.Idle || !reply.Assignment {
+	b := &HeartbeatRequest{Req: w.request(a), ClientID: "c", Host: "/h"}
+	if reply, _, _ := w.gs.Heartbeat(b, nil, w.ctx()); reply.Idle || !reply.Assignment {
 		t.Fatalf("%+v", reply)
 	}
 }
@@ -78,17 +75,18 @@ func TestLostRevocationOfUnstartedTasksIsRepeated(t *testing.T) {
 	}
 }
 
-func TestWaitingMemberIsNotified(t *testing.T) {
+func TestWaitingMemberSoonGetsItsTasks(t *testing.T) {
 	w, a, b := newWorld(t, 2, 2), newThread("a", "pa"), newThread("b", "pb")
 	w.settings.Warmups = 0
 	w.rounds(2, a)
 	w.rounds(3, b)
 	w.rounds(1, a)
-	w.gs.TakeNotifications(func(string, string) {})
+	if len(b.wants) > 0 || b.reply.Interval != 100 {
+		t.Fatal(b.wants, b.reply)
+	}
 	w.beat(a, false)
-	var notified []string
-	if w.gs.TakeNotifications(func(_, member string) { notified = append(notified, member) }); fmt.Sprint(notified) != "[b]" || !b.reply.Idle {
-		t.Fatal(notified, b.reply)
+	if w.beat(b, false); len(b.wants) == 0 {
+		t.Fatal(b.reply)
 	}
 }
 

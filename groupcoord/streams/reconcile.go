@@ -61,7 +61,7 @@ func (c *change) reconcile(b *HeartbeatRequest, reported *reportedTasks) *modern
 		d.memberState = next
 		c.out = append(c.out, currentAssignmentRecord(g.ID, d))
 	} else if c.old != nil {
-		c.old.settled = d.status == unreleased // until the member is notified
+		c.old.settled = d.status == unreleased // until a task is released
 	}
 	return nil
 }
@@ -132,7 +132,7 @@ func (c *change) heldByOthers(want holding) bool {
 	})
 }
 
-// await makes the group notify a member when another member releases the task.
+// await records that a member waits until another member releases the task.
 func (g *Group) await(t task, member string) {
 	if g.waiters == nil {
 		g.waiters = map[task][]string{}
@@ -142,12 +142,11 @@ func (g *Group) await(t task, member string) {
 	}
 }
 
-// released notifies the members that wait for a task.
+// released makes the members that wait for a task reconcile at their next heartbeats.
 func (g *Group) released(t task) {
 	for _, id := range g.waiters[t] {
 		if m := g.Member(id); m != nil {
 			m.settled = false
-			m.Notify()
 		}
 	}
 	delete(g.waiters, t)

@@ -78,14 +78,10 @@ type recordReplay struct {
 	now     int64
 }
 
-// changed makes the group examine itself, and notifies its members if `all` is true.
-func (w *recordReplay) changed(all bool) {
-	if w.loading {
-		return
-	}
-	w.g.Wake(w.now)
-	if all {
-		w.g.NotifyAll()
+// changed makes the group examine itself.
+func (w *recordReplay) changed() {
+	if !w.loading {
+		w.g.Wake(w.now)
 	}
 }
 
@@ -100,7 +96,7 @@ func (w *recordReplay) epoch(v *records.StreamsGroupMetadataValue) {
 		g.endpoints.changed()
 	}
 	g.Epoch, g.Hash, g.metadata = v.Epoch, v.MetadataHash, *v
-	w.changed(v.ValidatedTopologyEpoch == notValidated) // the status of the topics may be another one
+	w.changed()
 }
 
 func (w *recordReplay) topology(v *records.StreamsGroupTopologyValue) {
@@ -124,7 +120,7 @@ func (w *recordReplay) assignmentEpoch(v *records.StreamsGroupTargetAssignmentMe
 			g.reconciled++
 		}
 	}
-	w.changed(true)
+	w.changed()
 }
 
 func (w *recordReplay) target(id string, v *records.StreamsGroupTargetAssignmentMemberValue) {
@@ -144,9 +140,6 @@ func (w *recordReplay) target(id string, v *records.StreamsGroupTargetAssignment
 	g.targets[id], g.progress = sorted(target), progress{}
 	if g.endpoints.members > 0 {
 		g.endpoints.changed()
-	}
-	if m := g.Member(id); m != nil && !w.loading {
-		m.Notify()
 	}
 }
 
@@ -242,7 +235,7 @@ func holdingsOf(epoch int32, byRole ...[]currentTasks) (out holdings) {
 	return sorted(out)
 }
 
-// setState updates a member and the holders of its tasks. It notifies members that wait for released tasks.
+// setState updates a member and the holders of its tasks.
 func (g *Group) setState(m *Member, to memberState) {
 	old := m.memberState
 	m.memberState, m.settled = to, false

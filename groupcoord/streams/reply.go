@@ -13,11 +13,9 @@ import (
 type Reply struct {
 	modern.Reply
 	// Create has the internal topics that the broker must create. It must not be changed.
-	Create []kmsg.CreateTopicsRequestTopic
-	// Regrouped says that the decision changes more than the state of one member.
-	Regrouped bool
-	assigned  holdings
-	statuses  []status
+	Create   []kmsg.CreateTopicsRequestTopic
+	assigned holdings
+	statuses []status
 }
 
 type status = kmsg.StreamsGroupHeartbeatResponseStatus
@@ -30,10 +28,6 @@ const (
 	missingClientTags   = 6
 )
 
-// pacedInterval is the longest heartbeat interval of a paced member, in ms. When the answer to a held
-// heartbeat comes early, the member sends no heartbeat for the rest of the interval, and cannot be notified.
-const pacedInterval = 1000
-
 // warmupReportInterval is the time between two reports of a member with warm-ups, in ms.
 const warmupReportInterval = 100
 
@@ -41,24 +35,27 @@ const warmupReportInterval = 100
 func (c *change) reply(b *HeartbeatRequest, was holdings) Reply {
 	r, g, d := b.Req, c.g, c.draft
 	out := Reply{Create: c.currentLayout().Create, assigned: d.assigned, statuses: c.statuses(r.Version)}
-	out.MemberID, out.Epoch, out.Regrouped = d.ID, d.epoch, c.epoch != g.Epoch || c.targets != nil
+	out.MemberID, out.Epoch = d.ID, d.epoch
 	// A member that reports other tasks than its own may have lost an answer. Kafka does not repeat the
 	// tasks then, and such a member misses them until its assignment changes again.
-	out.Assignment = r.MemberEpoch == modern.EpochJoin || !d.assigned.sameRoles(was) || !b.WasHeld && reportedBy(r).differsFrom(d.assigned)
+	out.Assignment = r.MemberEpoch == modern.EpochJoin || !d.assigned.sameRoles(was) || reportedBy(r).differsFrom(d.assigned)
 	// A report may also equal the assignment because the lost answer took back tasks that the member has yet to start.
-	out.Assignment = out.Assignment || !d.confirmed && !b.WasHeld && r.ActiveTasks != nil && r.MemberEpoch != d.epoch
+	out.Assignment = out.Assignment || !d.confirmed && r.ActiveTasks != nil && r.MemberEpoch != d.epoch
 	told := d.statuses
 	d.statuses = 0
 	for _, s := range out.statuses {
 		d.statuses |= 1 << s.StatusCode
 	}
-	// A member with warm-ups reports its progress with each heartbeat, so they are not held.
+	// A member with warm-ups reports its progress with each heartbeat.
 	warms := g.warmups > 0 && d.assigned.count(warmup) > 0
 	busy := d.status == unrevoked || c.awaitsReport || warms
 	out.Idle = len(c.out) == 0 && !out.Assignment && !busy && r.MemberEpoch == d.epoch && told == d.statuses && !g.needsEndpoints(d, r, c.ctx.Now)
 	justBegun := c.ctx.Now < g.AssignedAt+int64(g.Settings().HeartbeatInterval) // later, the creation of topics has probably failed
 	waits := d.statuses&(1<<assignmentDelayed) != 0 || d.statuses&(1<<topology.MissingInternalTopics) != 0 && justBegun
 	out.Interval = g.Interval(g.atRest() && len(c.out) == 0 && !busy && !waits, c.ctx.Now)
+	if d.status == unreleased && d.statuses == 0 {
+		out.Interval = g.WaitInterval(len(g.List) - g.reconciled)
+	}
 	// A task that its owner has released does not run until the next heartbeat of the member with its warm-up.
 	if warms && d.statuses == 0 && out.Interval < g.Settings().HeartbeatInterval {
 		out.Interval = min(out.Interval, warmupReportInterval)
@@ -66,8 +63,6 @@ func (c *change) reply(b *HeartbeatRequest, was holdings) Reply {
 	// The Java client logs each answer that has a status. It gives up on a missing source topic after two intervals.
 	if d.statuses&(1<<topology.MissingSourceTopics) != 0 || d.statuses != 0 && out.Idle && !waits && g.atRest() {
 		out.Interval, out.FixedInterval = g.Settings().HeartbeatInterval, true
-	} else if b.Paced {
-		out.Interval = min(out.Interval, max(pacedInterval, g.RebalanceInterval()))
 	}
 	return out
 }

@@ -202,7 +202,7 @@ func (w *world) send(r *kmsg.StreamsGroupHeartbeatRequest) (*kmsg.StreamsGroupHe
 	if bad := Check(r); bad != nil {
 		w.t.Fatal(bad.Message)
 	}
-	reply, d, bad := w.gs.Heartbeat(&HeartbeatRequest{Req: r, ClientID: "c", Host: "/h", Paced: true}, nil, w.ctx())
+	reply, d, bad := w.gs.Heartbeat(&HeartbeatRequest{Req: r, ClientID: "c", Host: "/h"}, nil, w.ctx())
 	if bad != nil || !w.apply(d) {
 		return nil, reply, bad
 	}

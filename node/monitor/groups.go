@@ -92,7 +92,6 @@ func Groups(stats func() groupcoord.Stats) Source {
 			manager("NumGroups"+state, float64(s.Classic[state]))
 		}
 		manager("NumOffsets", float64(s.Offsets))
-		p.Own("gregor_group_held_heartbeats", "Heartbeats that are held until something changes.", float64(s.HeldHeartbeats))
 		p.Own("gregor_streams_warmup_tasks", "Tasks of streams groups that restore their state on a new owner while the old owner still runs them.", float64(s.StreamsWarmups))
 	}
 }

@@ -3,10 +3,8 @@ package configs
 // ownKeys are the broker keys that Apache Kafka does not have. Kafka ignores them. They are internal, so
 // that DescribeConfigs returns them only if they are set.
 var ownKeys = []row{
-	{"gregor.group.heartbeat.hold.max.ms", Long, "5000", atLeast(0), Low, ReadOnly, acts | internal,
-		"Longest time, in ms, for which the response to a heartbeat of a group member is delayed while nothing changes; 0 for no delay."},
 	{"gregor.group.rebalance.heartbeat.interval.ms", Int, "500", atLeast(0), Low, ReadOnly, acts | internal,
-		"Heartbeat interval, in ms, of consumer group members while their assignment is changing; 0 for the group's normal interval."},
+		"Heartbeat interval, in ms, of consumer, share and streams groups during a rebalance. Otherwise members get 800 ms or this value, or more on a broker with very many members, unless their group's interval exceeds 5 s. 0: always the group's interval."},
 	{"gregor.share.dead.letters.timeout.ms", Long, "-1", atLeast(-1), Low, ReadOnly, acts | internal,
 		"Time, in ms, after which dead letters of a share group that cannot be written are given up; -1 for never."},
 	{"gregor.slow.connections.after.ms", Int, "30000", atLeast(1), Low, ReadOnly, acts | internal,

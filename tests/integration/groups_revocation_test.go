@@ -24,7 +24,7 @@ type rawMember struct {
 
 // eachRawGroup runs a test for a consumer group and a streams group that read four partitions.
 func eachRawGroup(t *testing.T, test func(group string, srv *node.Server, heartbeat func(m *rawMember, owned []int32) int16)) {
-	srv := rig.StartNode(t, map[string]string{"gregor.group.heartbeat.hold.max.ms": "0", "group.consumer.assignment.interval.ms": "0",
+	srv := rig.StartNode(t, map[string]string{"group.consumer.assignment.interval.ms": "0",
 		"group.streams.assignment.interval.ms": "0", "group.streams.initial.rebalance.delay.ms": "0"})
 	ctx, cl := rig.Context(t), rig.Client(t, srv)
 	topic, err := kadm.NewClient(cl).CreateTopic(ctx, 4, 1, nil, "t")

@@ -67,8 +67,7 @@ func TestLimitsOfGroupSettings(t *testing.T) {
 }
 
 // firstShareHeartbeat sends the first heartbeat of a new member of a share group. The member subscribes to a topic
-// that does not exist. The connection sends no client name, so the coordinator may hold later heartbeats, and the
-// response can contain the short interval for this.
+// that does not exist.
 func (b *broker) firstShareHeartbeat(group, member string) *kmsg.ShareGroupHeartbeatResponse {
 	b.T.Helper()
 	joinGroup(b) // waits for the coordinator
@@ -97,7 +96,7 @@ func TestHeartbeatsOfGroups(t *testing.T) {
 	} {
 		t.Run(kind, func(t *testing.T) {
 			rig.Run(t, func(t *testing.T) {
-				b := startBroker(t, "offsets.topic.num.partitions=1", "gregor.group.heartbeat.hold.max.ms=0", "gregor.group.rebalance.heartbeat.interval.ms=0",
+				b := startBroker(t, "offsets.topic.num.partitions=1", "gregor.group.rebalance.heartbeat.interval.ms=0",
 					"group.share.min.heartbeat.interval.ms=600", "group.share.heartbeat.interval.ms=600", "group.share.min.session.timeout.ms=700", "group.share.session.timeout.ms=700",
 					"group.consumer.min.heartbeat.interval.ms=600", "group.consumer.heartbeat.interval.ms=600", "group.consumer.min.session.timeout.ms=700", "group.consumer.session.timeout.ms=700")
 				for key, value := range map[string]string{"share.heartbeat.interval.ms": "650", "share.session.timeout.ms": "800",

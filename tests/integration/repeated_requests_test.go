@@ -63,8 +63,8 @@ type repeater struct {
 
 func newRepeater(t *testing.T, failover bool, classicSize string) *repeater {
 	c := &repeater{failover: failover, coordinator: 1, Ward: rig.NewWard(t, map[string]string{
-		"auto.leader.rebalance.enable": "false", "gregor.group.heartbeat.hold.max.ms": "0",
-		"group.max.size": classicSize, "group.consumer.max.size": "2",
+		"auto.leader.rebalance.enable": "false",
+		"group.max.size":               classicSize, "group.consumer.max.size": "2",
 		"group.streams.max.size": "2", "group.share.max.size": "1",
 		"group.initial.rebalance.delay.ms": "0", "group.streams.initial.rebalance.delay.ms": "0",
 		"group.consumer.assignment.interval.ms": "0", "group.streams.assignment.interval.ms": "0",

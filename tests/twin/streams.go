@@ -16,8 +16,8 @@ import (
 var streamsSettings = map[string]string{
 	"group.streams.initial.rebalance.delay.ms": "0", "group.streams.assignment.interval.ms": "0",
 	"group.streams.assignor.offload.enable": "false", "group.streams.num.warmup.replicas": "0",
-	"gregor.group.heartbeat.hold.max.ms": "0", "gregor.group.rebalance.heartbeat.interval.ms": "0",
-	"offsets.topic.num.partitions": "1",
+	"gregor.group.rebalance.heartbeat.interval.ms": "0",
+	"offsets.topic.num.partitions":                 "1",
 }
 
 // streamsTopics are the topics that all scripts about streams groups share, with their partitions.

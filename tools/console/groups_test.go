@@ -42,7 +42,7 @@ func startGroupCluster(t *testing.T, o gregortest.ClusterOptions) *groupCluster 
 		c.admin = o.Users[0].Name
 	}
 	o.Properties = map[string]string{"group.share.assignment.interval.ms": "0", "group.streams.initial.rebalance.delay.ms": "0",
-		"group.streams.assignment.interval.ms": "0", "gregor.group.heartbeat.hold.max.ms": "0"}
+		"group.streams.assignment.interval.ms": "0"}
 	c.Cluster = startCluster(t, o)
 	c.cl = c.client()
 	return c

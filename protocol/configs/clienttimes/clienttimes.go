@@ -1,13 +1,11 @@
-// Package clienttimes contains the timeouts that `gregor init` writes for clients, and the times for which the
-// server may hold their heartbeats. A hold and a round trip must fit into a timeout, so they are chosen together.
-// All times are in ms.
+// Package clienttimes contains the timeouts that `gregor init` writes for clients. All times are in ms.
 package clienttimes
 
 // RoundTrip is the longest round trip at which the files of `gregor init` must work unchanged.
 const RoundTrip = 300
 
 // RequestTimeout exceeds the 3 s for which a healthy leader waits for a dead follower. Those 3 s, MetadataAge and
-// this timeout add up to a pause of 10 s. Existing files contain this value, so the holds must always fit into it.
+// this timeout add up to a pause of 10 s.
 const RequestTimeout = 5000
 
 // MetadataAge lets Java forget a dead broker while a request still waits. Otherwise the search for a new
@@ -16,14 +14,6 @@ const MetadataAge = 2000
 
 // slack is for a retransmission, a pause of the client, or the work of a login.
 const slack = 700
-
-// MaxHold is the longest hold of a heartbeat of Java or librdkafka.
-const MaxHold = RequestTimeout - RoundTrip - slack
-
-// ClassicHold is the longest hold of a heartbeat of the classic protocol. The best limit would be the client's
-// heartbeat.interval.ms, but the protocol does not transmit it. This is the default of that setting. If a client has
-// a shorter interval, its next heartbeat may be late by the difference.
-const ClassicHold = min(3000, MaxHold)
 
 // loginRoundTrips are those of TCP, TLS 1.2 (two), ApiVersions, SaslHandshake and SCRAM (two).
 const loginRoundTrips = 7

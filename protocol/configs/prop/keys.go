@@ -103,7 +103,6 @@ var (
 	GregorFastFencingEnable                              = Bool{"gregor.fast.fencing.enable"}                                 // broker
 	GregorFormatClusterID                                = String{"gregor.format.cluster.id"}                                 // broker
 	GregorFormatScram                                    = Secret{"gregor.format.scram"}                                      // broker
-	GregorGroupHeartbeatHoldMaxMs                        = Long{"gregor.group.heartbeat.hold.max.ms"}                         // broker
 	GregorGroupRebalanceHeartbeatIntervalMs              = Int{"gregor.group.rebalance.heartbeat.interval.ms"}                // broker
 	GregorHTTPListener                                   = String{"gregor.http.listener"}                                     // broker
 	GregorHTTPMetricsToken                               = Secret{"gregor.http.metrics.token"}                                // broker

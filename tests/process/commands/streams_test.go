@@ -18,7 +18,7 @@ type describedStreams = kmsg.StreamsGroupDescribeResponseGroup
 // startForStreams is startForScripts with streams groups that assign at once.
 func startForStreams(t *testing.T) *proxied {
 	t.Helper()
-	return startForScripts(t, map[string]string{"group.streams.initial.rebalance.delay.ms": "0", "group.streams.assignment.interval.ms": "0", "gregor.group.heartbeat.hold.max.ms": "0",
+	return startForScripts(t, map[string]string{"group.streams.initial.rebalance.delay.ms": "0", "group.streams.assignment.interval.ms": "0",
 		"group.streams.acceptable.recovery.lag":           "1",
 		"group.streams.topology.description.plugin.class": "org.apache.kafka.server.streams.InMemoryTopologyDescriptionPlugin"})
 }

@@ -37,7 +37,7 @@ var storedProperties = map[string]string{
 	"transaction.state.log.replication.factor": "1", "transaction.state.log.min.isr": "1", "transaction.state.log.num.partitions": "2",
 	"share.coordinator.state.topic.replication.factor": "1", "share.coordinator.state.topic.min.isr": "1", "share.coordinator.state.topic.num.partitions": "2",
 	"group.initial.rebalance.delay.ms": "0", "auto.create.topics.enable": "false", "log.cleaner.backoff.ms": "50",
-	"group.consumer.assignment.interval.ms": "0", "group.share.assignment.interval.ms": "0", "gregor.group.heartbeat.hold.max.ms": "0",
+	"group.consumer.assignment.interval.ms": "0", "group.share.assignment.interval.ms": "0",
 	// Members and their locks outlast a test on a busy machine.
 	"group.consumer.session.timeout.ms": "1800000", "group.consumer.max.session.timeout.ms": "1800000",
 	"group.share.session.timeout.ms": "1800000", "group.share.max.session.timeout.ms": "1800000",

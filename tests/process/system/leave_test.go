@@ -18,9 +18,8 @@ import (
 // group until its session expires.
 //
 // An interrupted Java consumer 4.3.1 may also end its network thread before it sends the leave. The member then remains
-// until its session expires. On a busy machine this happens in about four of five tries, also with Apache Kafka, and
-// whether heartbeats are held or not.
-func TestLeaveAfterAHeldHeartbeat(t *testing.T) {
+// until its session expires. On a busy machine this happens in about four of five tries, also with Apache Kafka.
+func TestLeaveBehindAHeartbeat(t *testing.T) {
 	t.Parallel()
 	// The session is longer than the test.
 	srv := rig.StartNode(t, map[string]string{"group.consumer.session.timeout.ms": "600000", "group.consumer.max.session.timeout.ms": "600000"})

@@ -15,7 +15,7 @@ import (
 
 func streamsGroups(p *examined) {
 	p.start(gregortest.ClusterOptions{Properties: map[string]string{"group.streams.initial.rebalance.delay.ms": "0", "group.streams.assignment.interval.ms": "0",
-		"gregor.group.heartbeat.hold.max.ms": "0", "group.streams.num.warmup.replicas": "0"}})
+		"group.streams.num.warmup.replicas": "0"}})
 	join := func(id string) {
 		leave, err := streamsmember.Member{Group: "app", ID: id, Topology: streamsmember.Counter("app", "in")}.Start(p.c.Addr(1))
 		p.must(err)
