@@ -105,7 +105,7 @@ func (k *classicGroups) outcome(e classic.Effects, then func(err error)) runtime
 	}
 	var o runtime.Outcome
 	if e.Write != nil {
-		o.Records = []runtime.Record{{Key: e.Write.Key, Value: e.Write.Value}}
+		o.Records = e.Write.Records()
 	}
 	o.Done = func(now int64, err error) {
 		if e.Write != nil {

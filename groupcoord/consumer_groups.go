@@ -131,7 +131,7 @@ func (k *consumerGroups) member(req *consumer.HeartbeatRequest, now int64) (cons
 
 // classicGroupOf returns the part of a classic group that a conversion keeps.
 func classicGroupOf(g *classic.Group) *consumer.ClassicGroup {
-	out := &consumer.ClassicGroup{ID: g.ID, Type: g.Type(), Protocol: g.Protocol(), Generation: g.Generation()}
+	out := &consumer.ClassicGroup{ID: g.ID, Type: g.Type(), Protocol: g.Protocol(), Generation: g.Generation(), Tombstones: g.Tombstones()}
 	g.Each(func(m *classic.Member) {
 		c := consumer.ClassicMember{
 			ID: m.ID, Instance: m.InstanceID, ClientID: m.ClientID, Host: m.Host,

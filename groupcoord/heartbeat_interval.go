@@ -16,8 +16,8 @@ const kafkaInterval = 5000
 // maxHeartbeatsPerSecond gives idleInterval to 10,000 members.
 const maxHeartbeatsPerSecond = 12_500
 
-// HeartbeatsPerSecond returns Config.HeartbeatsPerSecond for a node with these cores. The heartbeats then take about
-// a tenth of the CPU time at most.
+// HeartbeatsPerSecond returns Config.HeartbeatsPerSecond for a node with these cores. Without the limit, the
+// heartbeats of idle members could use up a small container.
 func HeartbeatsPerSecond(cores float64) int64 {
 	return int64(maxHeartbeatsPerSecond * min(cores/2, 1))
 }

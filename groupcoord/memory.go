@@ -25,9 +25,10 @@ func (s *shard) Measure() {
 		members += k.Members()
 	}
 	s.setModernMembers(members - s.classic.Members())
-	ofGroups := groups*groupBytes + (groups-s.classic.Len())*modernBytes + s.share.States()*shareStateBytes
+	ofClassic, ofClassicMembers := s.classic.Bytes()
+	ofGroups := ofClassic + groups*groupBytes + (groups-s.classic.Len())*modernBytes + s.share.States()*shareStateBytes
 	s.groupsPart.Set(s.s.tables.Groups, groups, ofGroups+s.offsets.Len()*offsetBytes+s.offsets.MetadataBytes())
-	s.membersPart.Set(s.s.tables.Members, members, members*memberBytes+s.classic.MetadataBytes())
+	s.membersPart.Set(s.s.tables.Members, members, members*memberBytes+ofClassicMembers)
 }
 
 func (s *shard) setModernMembers(n int) {

@@ -106,6 +106,9 @@ func (s *shard) Replay(e runtime.Entry, loading bool) error {
 	case *records.GroupMetadataKey:
 		v, _ := value.(*records.GroupMetadataValue)
 		s.classic.Replay(k.Group, v, loading, e.Timestamp)
+	case *records.GroupAmendmentKey:
+		v, _ := value.(*records.GroupAmendmentValue)
+		s.classic.ReplayAmendment(k.GroupID, v, loading)
 	default:
 		s.replayModern(key, value, loading, e.Timestamp)
 	}

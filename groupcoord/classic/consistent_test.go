@@ -15,6 +15,8 @@ func (gs *Groups) consistent() error {
 	var want totals
 	for _, g := range gs.byID {
 		want.members += len(g.pending)
+		want.memberBytes += sizeOfTopics(g.topics)
+		want.groupBytes += g.countedBytes
 		for _, m := range g.members.byID {
 			want.add(m, 1)
 		}

@@ -24,9 +24,9 @@
 // # Persistence
 //
 // A group's record is written when the group is created, when an assignment is stored, when a static
-// member is replaced, when a member leaves or expires, and when the group becomes empty. Everything
-// else is in memory only. After a change of coordinators the members therefore receive errors and join
-// again.
+// member is replaced, and when the group becomes empty. An amendment (amend.go) is written when a member
+// leaves or expires. Everything else is in memory only. After a change of coordinators the members
+// therefore receive errors and join again.
 //
 // If a function has to write a record, it returns the record in Effects.Write. When the record is
 // committed or has failed, the caller must call WriteDone, which continues the operation.

@@ -34,14 +34,16 @@ type Group struct {
 	awaiting int
 	unsynced int // members that have not sent SyncGroup
 
-	topics     map[string]struct{} // topics that any member subscribes to; nil: unknown
+	topics     []string // that any member subscribes to, in order; nil: unknown
 	delay      initialDelay
 	written    bool // the group's record is in the log, or is being appended
 	joinTimer  timer.Timer[timerTarget]
 	syncTimer  timer.Timer[timerTarget]
 	history    rebalance.History
-	stored     []byte // the value of the last record, if it has members
+	last       lastRecord
 	amendTimer timer.Timer[timerTarget]
+
+	countedBytes int // in totals.groupBytes
 }
 
 // pendingMember is a member id that was assigned with MEMBER_ID_REQUIRED.
@@ -137,6 +139,9 @@ func (g *Group) dropMember(m *Member) {
 	g.setUnsynced(m, false)
 	if m.InstanceID != nil {
 		delete(g.instances, *m.InstanceID)
+	}
+	if g.members.len() == 0 {
+		g.instances, g.supported = nil, nil // a map never shrinks
 	}
 	if g.leader == m.ID {
 		g.leader = ""
@@ -237,11 +242,11 @@ func (g *Group) nextGeneration(now int64) {
 	if g.members.len() > 0 {
 		p := g.selectProtocol()
 		g.protocol = &p
-		g.topics = g.subscriptions()
+		g.setTopics(g.subscriptions())
 		g.enter(CompletingRebalance, now)
 	} else {
 		g.protocol = nil
-		g.topics = g.subscriptions()
+		g.setTopics(g.subscriptions())
 		g.enter(Empty, now)
 	}
 	g.clearUnsynced()

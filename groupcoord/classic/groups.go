@@ -3,6 +3,7 @@ package classic
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregorbroker/gregor/groupcoord/runtime"
 	"github.com/gregorbroker/gregor/groupcoord/timer"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 )
@@ -87,19 +88,30 @@ func (e *Effects) logEnd(g *Group, text string, now int64) {
 	if g.history.Running() {
 		done := g.history.End(now)
 		n.Rebalance = &done
+		g.recount()
 	}
 	e.Events = append(e.Events, n)
 }
 
 // PendingWrite is a group's record that is being appended.
 type PendingWrite struct {
-	Key, Value []byte
-	group      *Group
-	generation int32
-	kind       writeKind
-	assignment map[string][]byte // only for writeAssignment
-	ticket     Ticket            // identifies the request that caused the write
-	static     *staticSwap       // only for writeStatic
+	Key, Value    []byte
+	endsAmendment bool // the record makes an amendment in the log obsolete
+	group         *Group
+	generation    int32
+	kind          writeKind
+	assignment    map[string][]byte // only for writeAssignment
+	ticket        Ticket            // identifies the request that caused the write
+	static        *staticSwap       // only for writeStatic
+}
+
+// Records returns the records to append in one batch.
+func (w *PendingWrite) Records() []runtime.Record {
+	out := []runtime.Record{{Key: w.Key, Value: w.Value}}
+	if w.endsAmendment {
+		out = append(out, runtime.Record{Key: amendmentKey(w.group.ID)})
+	}
+	return out
 }
 
 // Group returns the id of the group.
@@ -133,6 +145,7 @@ func (gs *Groups) Ensure(id string, now int64) *Group {
 	if g == nil {
 		g = &Group{ID: id, state: Empty, previous: Dead, stateSince: now, written: true, totals: &gs.totals}
 		gs.byID[id] = g
+		g.recount()
 	}
 	return g
 }
@@ -160,6 +173,8 @@ func (gs *Groups) remove(g *Group) {
 		gs.totals.add(m, -1)
 	}
 	gs.totals.members -= len(g.pending)
+	gs.totals.groupBytes -= g.countedBytes
+	g.setTopics(nil)
 	for _, p := range g.pending {
 		gs.timers.Cancel(&p.sessionTimer)
 	}

@@ -115,6 +115,9 @@ func (gs *Groups) dropPending(g *Group, memberID string) bool {
 	}
 	gs.timers.Cancel(&p.sessionTimer)
 	delete(g.pending, memberID)
+	if len(g.pending) == 0 {
+		g.pending = nil // a map never shrinks
+	}
 	gs.totals.members--
 	if p.awaited {
 		g.awaitedIDs--

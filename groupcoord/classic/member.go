@@ -29,6 +29,9 @@ type Member struct {
 	unsynced     bool   // has not sent SyncGroup in this generation
 	joinedOn     uint32 // the connection of the JoinGroup that has created the member id
 	refusedOn    uint32 // an older connection whose JoinGroup was taken for a late copy
+	isRecorded   bool   // the group's last record has the member, at recordIndex
+	isRenamed    bool   // that record has another id of this static member
+	recordIndex  int32
 	sessionTimer timer.Timer[timerTarget]
 
 	prev, next *Member // in the order of joining
@@ -96,6 +99,9 @@ func (l *memberList) remove(m *Member) {
 		l.last = m.prev
 	}
 	m.prev, m.next = nil, nil
+	if l.first == nil {
+		l.byID = nil // a map never shrinks
+	}
 }
 
 // replace removes the member `old` from the list and puts the member m at the same position.

@@ -2,6 +2,7 @@ package classic
 
 import (
 	"encoding/binary"
+	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -76,25 +77,27 @@ func (g *Group) selectProtocol() string {
 	return best
 }
 
-// subscriptions returns the topics that the members subscribe to. It returns nil if the group's
+// subscriptions returns the topics that the members subscribe to, in order. It returns nil if the group's
 // members are not consumers, or if a member's metadata cannot be decoded.
-func (g *Group) subscriptions() map[string]struct{} {
+func (g *Group) subscriptions() []string {
 	if g.protocolType != consumerType {
 		return nil
 	}
-	all := map[string]struct{}{}
 	if g.members.len() == 0 {
-		return all
+		return []string{}
 	}
 	if g.protocol == nil {
 		return nil
 	}
+	all := map[string]struct{}{}
 	for m := g.members.first; m != nil; m = m.next {
 		if !subscribedTopics(m.metadata(*g.protocol), all) {
 			return nil
 		}
 	}
-	return all
+	out := slices.AppendSeq(make([]string, 0, len(all)), maps.Keys(all))
+	slices.Sort(out)
+	return out
 }
 
 // subscribedTopics adds the topics in a consumer's metadata to the map `all`. It reads the fields of
@@ -136,6 +139,6 @@ func (g *Group) Subscribed(topic string) bool {
 	if g.topics == nil {
 		return g.protocolType == consumerType
 	}
-	_, ok := g.topics[topic]
+	_, ok := slices.BinarySearch(g.topics, topic)
 	return ok
 }

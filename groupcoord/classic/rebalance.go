@@ -118,7 +118,7 @@ func (gs *Groups) dropAbsent(g *Group, e *Effects) {
 // resetAssignments clears all assignments and answers waiting SyncGroups with the given error code.
 func (gs *Groups) resetAssignments(g *Group, code int16, now int64, e *Effects) {
 	for m := g.members.first; m != nil; m = m.next {
-		m.Assignment = []byte{}
+		g.setAssignment(m, []byte{})
 		if g.answerSync(m, syncError(code), e) {
 			gs.restartSession(g, m, now)
 		}

@@ -42,14 +42,17 @@ func (g *Group) record(what writeKind, assignment map[string][]byte) *PendingWri
 	}
 	return &PendingWrite{
 		Key: groupKey(g.ID), Value: records.AppendValue(nil, &v, recordVersion),
-		group: g, generation: g.generation, kind: what, assignment: assignment,
+		group: g, generation: g.generation, kind: what, assignment: assignment, endsAmendment: g.last.amendment != nil,
 	}
 }
 
 func groupKey(id string) []byte { return records.AppendKey(nil, &records.GroupMetadataKey{Group: id}) }
 
-// Tombstones returns the record that deletes the group.
-func (g *Group) Tombstones() []runtime.Record { return []runtime.Record{{Key: groupKey(g.ID)}} }
+// Tombstones returns the records that delete the group.
+func (g *Group) Tombstones() []runtime.Record {
+	deletion := PendingWrite{Key: groupKey(g.ID), group: g, endsAmendment: g.last.amendment != nil}
+	return deletion.Records()
+}
 
 // WriteDone continues after the record of a PendingWrite is committed or has failed. If the record is
 // committed, `code` is 0. If the write has failed, `code` is the error for the request that caused the
@@ -93,7 +96,7 @@ func (gs *Groups) newFailed(g *Group, w *PendingWrite, code int16, appended bool
 }
 
 // Replay applies a group's record; a nil value deletes the group. If this coordinator wrote the
-// record, the group already has this state, and Replay only keeps the record. There are two exceptions:
+// record, the group already has this state, and Replay only notes which members it has. There are two exceptions:
 // deletions, and groups that were converted from the consumer protocol.
 func (gs *Groups) Replay(id string, v *records.GroupMetadataValue, loading bool, now int64) {
 	old := gs.byID[id]
@@ -104,7 +107,7 @@ func (gs *Groups) Replay(id string, v *records.GroupMetadataValue, loading bool,
 		return
 	}
 	if !loading && old != nil && !old.IsSimple() {
-		old.keepRecord(v)
+		old.setLastRecord(v)
 		return
 	}
 	if old != nil {
@@ -118,7 +121,7 @@ func (gs *Groups) Replay(id string, v *records.GroupMetadataValue, loading bool,
 		g.state = Empty
 	}
 	gs.byID[id] = g
-	g.keepRecord(v)
+	g.recount()
 	for i := range v.Members {
 		g.addLoaded(&v.Members[i])
 	}
@@ -131,7 +134,8 @@ func (gs *Groups) Replay(id string, v *records.GroupMetadataValue, loading bool,
 			g.leader = g.members.first.ID
 		}
 	}
-	g.topics = g.subscriptions()
+	g.setTopics(g.subscriptions())
+	g.setLastRecord(v)
 }
 
 // addLoaded adds a member from a loaded record.

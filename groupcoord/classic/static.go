@@ -105,7 +105,10 @@ func (gs *Groups) swap(g *Group, old *Member, id string, now int64, e *Effects) 
 		ID: id, InstanceID: old.InstanceID, ClientID: old.ClientID, Host: old.Host,
 		RebalanceTimeout: old.RebalanceTimeout, SessionTimeout: old.SessionTimeout,
 		Protocols: old.Protocols, Assignment: old.Assignment,
+		isRecorded: old.isRecorded, recordIndex: old.recordIndex, isRenamed: true,
 	}
+	g.totals.add(old, -1)
+	g.totals.add(m, 1)
 	g.setUnsynced(old, false)
 	g.members.replace(old, m)
 	g.instances[*m.InstanceID] = m

@@ -98,7 +98,7 @@ func (gs *Groups) assignmentWritten(g *Group, w *PendingWrite, code int16, now i
 		return
 	}
 	for m := g.members.first; m != nil; m = m.next {
-		m.Assignment = w.assignment[m.ID]
+		g.setAssignment(m, w.assignment[m.ID])
 		if m.Assignment == nil {
 			m.Assignment = []byte{}
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 	"github.com/gregorbroker/gregor/groupcoord/offsets"
 	"github.com/gregorbroker/gregor/groupcoord/records"
+	"github.com/gregorbroker/gregor/groupcoord/runtime"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -43,12 +44,12 @@ type world struct {
 	now    int64
 	ticket Ticket
 	flight []*PendingWrite
-	log    map[string][]byte
+	log    []runtime.Record
 	out    strings.Builder
 }
 
 func newWorld(cfg Config) *world {
-	return &world{cfg: cfg, groups: New(cfg), now: 1000, log: map[string][]byte{}}
+	return &world{cfg: cfg, groups: New(cfg), now: 1000}
 }
 
 func (w *world) run(t *testing.T, d *datadriven.TestData) {
@@ -134,8 +135,10 @@ func (w *world) written(t *testing.T, d *datadriven.TestData) {
 	if d.HasArg("error") {
 		code = codeByName(t, text(d, "error"))
 	} else {
-		w.log[string(write.Key)] = write.Value
-		w.replay(t, write.Key, write.Value, false)
+		for _, r := range write.Records() {
+			w.log = append(w.log, r)
+			w.replay(t, r.Key, r.Value, false)
+		}
 	}
 	w.effects(w.groups.WriteDone(write, code, code == 0 || d.HasArg("appended"), w.now))
 }
@@ -159,8 +162,8 @@ func (w *world) tick(t *testing.T, d *datadriven.TestData) {
 
 func (w *world) reload(t *testing.T) {
 	w.groups, w.flight = New(w.cfg), nil
-	for k, v := range w.log {
-		w.replay(t, []byte(k), v, true)
+	for _, r := range w.log {
+		w.replay(t, r.Key, r.Value, true)
 	}
 	w.effects(w.groups.Loaded(w.now))
 	w.state()
@@ -174,6 +177,11 @@ func (w *world) replay(t *testing.T, k, v []byte, loading bool) {
 	value, _, err := records.ParseValue(key, v)
 	if err != nil {
 		t.Fatal(err)
+	}
+	if k, ok := key.(*records.GroupAmendmentKey); ok {
+		amendment, _ := value.(*records.GroupAmendmentValue)
+		w.groups.ReplayAmendment(k.GroupID, amendment, loading)
+		return
 	}
 	w.groups.Replay(key.(*records.GroupMetadataKey).Group, value.(*records.GroupMetadataValue), loading, w.now)
 }
@@ -239,6 +247,13 @@ func (w *world) effects(e Effects) {
 }
 
 func describeWrite(w *PendingWrite) string {
+	if w.kind == writeAmendment {
+		v := &records.GroupAmendmentValue{}
+		if err := v.ReadFrom(0, w.Value[2:]); err != nil {
+			return err.Error()
+		}
+		return fmt.Sprintf("amendment of generation=%d departed=%b renamed=%v", v.Generation, v.Departed, v.Renamed)
+	}
 	v := &records.GroupMetadataValue{}
 	if err := v.ReadFrom(recordVersion, w.Value[2:]); err != nil {
 		return err.Error()

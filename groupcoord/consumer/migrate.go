@@ -29,6 +29,7 @@ type ClassicGroup struct {
 	Protocol   *string
 	Generation int32
 	Members    []ClassicMember
+	Tombstones []runtime.Record // delete the classic group
 }
 
 // ClassicMember is one member of a ClassicGroup.
@@ -59,7 +60,7 @@ func (gs *Groups) newDetached() *Groups {
 }
 
 // Upgrade returns a classic group as a consumer group, and the records that convert it.
-// The first record deletes the classic group.
+// The first records delete the classic group.
 func (gs *Groups) Upgrade(old *ClassicGroup, ctx modern.DecisionContext) (*Group, []runtime.Record, *modern.Refusal) {
 	if bad := gs.checkUpgrade(old); bad != nil {
 		return nil, nil, bad
@@ -95,7 +96,7 @@ func (gs *Groups) Upgrade(old *ClassicGroup, ctx modern.DecisionContext) (*Group
 	g.needsOwnAssignment = old.Protocol == nil || !(&change{gs: gs, g: g, ctx: ctx}).assignorKeepsTargets()
 	g.History.AddReason("the group moved to the consumer protocol")
 	gs.unwritten[old.ID] = g
-	return g, append([]runtime.Record{modern.Tombstone(&records.GroupMetadataKey{Group: old.ID})}, recs...), nil
+	return g, slices.Concat(old.Tombstones, recs), nil
 }
 
 // apply replays a record that was just created.

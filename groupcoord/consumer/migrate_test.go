@@ -5,10 +5,13 @@ import (
 
 	"github.com/gregorbroker/gregor/groupcoord/modern"
 	"github.com/gregorbroker/gregor/groupcoord/records"
+	"github.com/gregorbroker/gregor/groupcoord/runtime"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
+
+var classicTombstones = []runtime.Record{modern.Tombstone(&records.GroupMetadataKey{Group: "g"})}
 
 func embedded(topics ...string) []byte {
 	m := kmsg.NewConsumerMemberMetadata()
@@ -44,7 +47,7 @@ func TestUpgradesThatAreRefused(t *testing.T) {
 		if x.config != nil {
 			x.config(&cfg)
 		}
-		g := &ClassicGroup{ID: "g", Type: "consumer", Protocol: new("range"), Generation: 7, Members: []ClassicMember{{
+		g := &ClassicGroup{ID: "g", Tombstones: classicTombstones, Type: "consumer", Protocol: new("range"), Generation: 7, Members: []ClassicMember{{
 			ID: "a", SessionTimeout: 45_000, RebalanceTimeout: 60_000, Assignment: assigned(nil),
 			Protocols: []records.ClassicProtocol{{Name: "range", Metadata: embedded("t")}},
 		}}}
@@ -72,7 +75,7 @@ func TestUpgradesThatAreRefused(t *testing.T) {
 // All members of a classic group may leave before its first rebalance has ended.
 func TestUpgradeOfAnEmptyGroup(t *testing.T) {
 	gs := New(testConfig())
-	g, list, bad := gs.Upgrade(&ClassicGroup{ID: "g", Type: "consumer"}, modern.DecisionContext{Now: 1, Image: &testImage{}})
+	g, list, bad := gs.Upgrade(&ClassicGroup{ID: "g", Tombstones: classicTombstones, Type: "consumer"}, modern.DecisionContext{Now: 1, Image: &testImage{}})
 	if bad != nil || len(list) != 3 || g.Members() != 0 {
 		t.Fatalf("%+v, %d records", bad, len(list))
 	}
@@ -104,7 +107,7 @@ func TestARefusedJoinChangesNothing(t *testing.T) {
 // While an application changes its assignors, the group's protocol is not the first one of every member.
 func TestUpgradeOfMembersWithDifferentAssignors(t *testing.T) {
 	protocols := []records.ClassicProtocol{{Name: "roundrobin", Metadata: embedded("t")}, {Name: "range", Metadata: embedded("t")}}
-	old := &ClassicGroup{ID: "g", Type: "consumer", Protocol: new("range"), Generation: 7, Members: []ClassicMember{
+	old := &ClassicGroup{ID: "g", Tombstones: classicTombstones, Type: "consumer", Protocol: new("range"), Generation: 7, Members: []ClassicMember{
 		{ID: "syncing", Protocols: protocols}, {ID: "joining", Protocols: protocols[:1]},
 	}}
 	gs, ctx := New(testConfig()), modern.DecisionContext{Now: 1, Image: &testImage{}}

@@ -63,6 +63,19 @@ func (s *History) add(r *extensions.Rebalance, why string) {
 	}
 }
 
+// Bytes returns about the memory of the history.
+func (s *History) Bytes() int {
+	const rebalanceBytes, stringBytes = 80, 24
+	n := cap(s.list) * rebalanceBytes
+	for i := range s.list {
+		n += len(s.list[i].Reason)
+		for _, member := range s.list[i].WaitingFor {
+			n += stringBytes + len(member)
+		}
+	}
+	return n
+}
+
 // Running reports whether a rebalance has begun and not ended.
 func (s *History) Running() bool { return len(s.list) > 0 && s.list[len(s.list)-1].Ended == 0 }
 

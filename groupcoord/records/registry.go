@@ -55,6 +55,8 @@ func newKey(key int16) Record {
 		return new(KeptOffsetKey)
 	case 10002:
 		return new(RetiredShareEpochKey)
+	case 10003:
+		return new(GroupAmendmentKey)
 	}
 	return nil
 }
@@ -112,6 +114,8 @@ func newValue(key int16) Record {
 		return new(KeptOffsetValue)
 	case 10002:
 		return new(RetiredShareEpochValue)
+	case 10003:
+		return new(GroupAmendmentValue)
 	}
 	return nil
 }
