@@ -142,7 +142,7 @@ func New(o Options) (*Broker, error) {
 		return nil, err
 	}
 	b.schemas = registry.New(registry.Options{Image: b.Image, Config: b.config.Now, Dial: b.dialCoordinator("registry"),
-		Controller: o.Links.Topics, Now: o.Now, Logger: o.Logger})
+		Controller: o.Links.Topics, Now: o.Now, Logger: o.Logger, CacheBytes: o.SessionBytes})
 	b.lifecycle = b.newLifecycle()
 	topics := b.newTopicCreator(nil)
 	producerIDs := forward.NewProducerIDs(o.Links.Reports, int32(o.ID), b.epoch, ms(v.Int(prop.RequestTimeoutMs)), o.Logger)

@@ -42,6 +42,8 @@ type groupKind interface {
 	IDs() []string
 	Len() int
 	Members() int // of all groups
+	// Bytes returns the memory that depends on what clients send.
+	Bytes() (ofGroups, ofMembers int)
 	Rebalances() uint64
 	find(id string) group // nil if there is none
 

@@ -6,11 +6,10 @@ import (
 	"github.com/gregorbroker/gregor/internal/fair"
 )
 
-// About the memory of each entry, in bytes, without the metadata of offsets and members.
+// About the memory of each entry, in bytes, without what the kinds of groups count themselves.
 const (
 	groupBytes  = 2000
-	modernBytes = 3000 // what a group of the newer protocols needs in addition
-	offsetBytes = 150
+	modernBytes = 1000 // what a group of the newer protocols needs in addition
 	memberBytes = 1500
 	// shareStateBytes is for each partition of a share group, with what its leader remembers of the lag. The states are
 	// spread over all brokers, but count for the group's coordinator, because only that broker knows the client that creates them.
@@ -19,16 +18,18 @@ const (
 
 // Measure implements runtime.Measured.
 func (s *shard) Measure() {
-	groups, members := 0, 0
+	var groups, members, ofGroups, ofMembers int
 	for _, k := range s.kinds {
 		groups += k.Len()
 		members += k.Members()
+		g, m := k.Bytes()
+		ofGroups += g
+		ofMembers += m
 	}
 	s.setModernMembers(members - s.classic.Members())
-	ofClassic, ofClassicMembers := s.classic.Bytes()
-	ofGroups := ofClassic + groups*groupBytes + (groups-s.classic.Len())*modernBytes + s.share.States()*shareStateBytes
-	s.groupsPart.Set(s.s.tables.Groups, groups, ofGroups+s.offsets.Len()*offsetBytes+s.offsets.MetadataBytes())
-	s.membersPart.Set(s.s.tables.Members, members, members*memberBytes+ofClassicMembers)
+	ofGroups += groups*groupBytes + (groups-s.classic.Len())*modernBytes + s.share.States()*shareStateBytes
+	s.groupsPart.Set(s.s.tables.Groups, groups, ofGroups+s.offsets.Bytes())
+	s.membersPart.Set(s.s.tables.Members, members, ofMembers+members*memberBytes)
 }
 
 func (s *shard) setModernMembers(n int) {
@@ -54,11 +55,11 @@ func (s *shard) admitShareStates(admit fair.Admission, req *kmsg.ShareGroupHeart
 
 // admitOffsets returns an error if a commit has new offsets, and the client may not add them.
 func (s *shard) admitOffsets(admit fair.Admission, req *kmsg.OffsetCommitRequest) error {
-	count, metadata := s.offsets.Additions(req)
-	if count == 0 {
+	bytes := s.offsets.AddedBytes(req)
+	if bytes == 0 {
 		return nil
 	}
-	return admit.Check(s.s.tables.Groups, s.bytesIfNew(req.Group)+int64(count*offsetBytes+metadata))
+	return admit.Check(s.s.tables.Groups, s.bytesIfNew(req.Group)+int64(bytes))
 }
 
 func (s *shard) bytesIfNew(group string) int64 {

@@ -4,7 +4,7 @@ import "time"
 
 const (
 	// waitingPartitionBytes is about the memory that a waiting fetch keeps for each of its partitions.
-	waitingPartitionBytes = 448
+	waitingPartitionBytes = 512
 	// freePartitions is the size up to which a fetch may always wait. It then needs less memory than its connection.
 	freePartitions = 16
 	// maxMemoryPause limits the delay for the records of a consumer whose fetch may not wait.

@@ -69,6 +69,11 @@ func TestFetchWaitsBesideAnUnknownPartition(t *testing.T) {
 // session follows the partition before it reads it, so awaitParked also waits for the end of the read.
 func (n *dataNode) awaitParked(topic string, partition int32) {
 	n.t.Helper()
+	n.awaitParkedFetches(topic, partition, 1)
+}
+
+func (n *dataNode) awaitParkedFetches(topic string, partition int32, count int) {
+	n.t.Helper()
 	p, err := n.replicas.Get(ids.TopicPartition{Topic: topic, Partition: partition})
 	if err != nil {
 		n.t.Fatal(err)
@@ -77,7 +82,7 @@ func (n *dataNode) awaitParked(topic string, partition int32) {
 	reads := func() bool {
 		return bytes.Contains(stacks[:runtime.Stack(stacks, true)], []byte("api.(*fetch).handle("))
 	}
-	for i := 0; p.Waiters.Len() == 0 || reads(); i++ {
+	for i := 0; p.Waiters.Len() < count || reads(); i++ {
 		if i == 10_000 {
 			n.t.Fatal("no fetch waits")
 		}

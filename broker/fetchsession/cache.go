@@ -50,7 +50,7 @@ const (
 )
 
 // maxPartitions is the maximum number of partitions in all sessions: enough for 1000
-// clients with 1000 partitions each, in about 320 MiB.
+// clients with 1000 partitions each, in about 400 MiB.
 const maxPartitions = 1 << 20
 
 // Cache holds all fetch sessions of a broker.
@@ -78,7 +78,7 @@ func New(slots int, clock func() int64) *Cache {
 }
 
 // partitionBytes is about the memory that a session needs for one partition.
-const partitionBytes = 320
+const partitionBytes = 400
 
 // FitInto lowers the number of partitions in all sessions, so that they need at most the given number of bytes. It must be
 // called before the cache is used.

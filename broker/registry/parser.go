@@ -15,13 +15,16 @@ type schemaCache struct {
 	mu           sync.Mutex
 	newer, older map[[sha256.Size]byte]*schemas.Schema
 	bytes        int // of newer
+	limit        int // bytes of both generations
 }
 
 const (
-	// generationBytes limits the texts of one generation. A parsed schema needs some ten times their memory.
-	generationBytes = 2 << 20
-	entryBytes      = 512
+	maxCacheBytes = 100 << 20
+	entryBytes    = 1024
 )
+
+// expansion is about the memory of a parsed schema for each byte of its text.
+var expansion = map[schemas.Format]int{schemas.Avro: 25, schemas.Protobuf: 16, schemas.JSON: 9}
 
 // parse is a subjects.Parser.
 func (c *schemaCache) parse(format schemas.Format, text string, references []schemas.Reference) (_ *schemas.Schema, err error) {
@@ -48,10 +51,10 @@ func (c *schemaCache) parse(format schemas.Format, text string, references []sch
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.newer == nil || c.bytes > generationBytes {
+	if c.newer == nil || c.bytes > c.limit/2 {
 		c.newer, c.older, c.bytes = map[[sha256.Size]byte]*schemas.Schema{}, c.newer, 0
 	}
-	c.newer[key], c.bytes = parsed, c.bytes+size+entryBytes
+	c.newer[key], c.bytes = parsed, c.bytes+size*expansion[format]+entryBytes
 	return parsed, nil
 }
 

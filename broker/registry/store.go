@@ -34,6 +34,7 @@ type Options struct {
 	Controller replica.Controller
 	Now        func() time.Time
 	Logger     *zap.Logger
+	CacheBytes int64 // lowers the memory for parsed schemas, unless it is 0
 }
 
 // Store is safe for concurrent use. It has no goroutine and no connection until its first use.
@@ -96,6 +97,7 @@ func New(o Options) *Store {
 	cores := max(1, machine.Threads()/2)
 	s := &Store{o: o, leaders: coord.NewLeaders(o.Dial, o.Image), wake: make(chan struct{}, 1), unrecorded: make(chan struct{}, 1),
 		writer: writer{turn: make(slots, 1)}, parsing: make(slots, min(cores, 4)), checking: newTurns(cores)}
+	s.schemas.limit = int(min(cmp.Or(o.CacheBytes, maxCacheBytes), maxCacheBytes))
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s
 }

@@ -12,7 +12,7 @@ const (
 	maxClients         = 16_384
 	maxSeriesPerClient = 1000
 	maxSeries          = 100_000
-	maxTexts           = 32 << 20 // size of all names and attributes, in bytes
+	maxSeriesBytes     = 32 << 20
 )
 
 // Errors of requests that a client sends.
@@ -39,7 +39,7 @@ type clients struct {
 	generation    int
 	byID          map[[16]byte]*instance
 	series        int // number of series of all clients
-	texts         int // size of their names and attributes, in bytes
+	bytes         int // of these series
 }
 
 // get returns a client, with its present subscription.
@@ -97,17 +97,17 @@ func (c *clients) keep(id [16]byte, series []Series) {
 	c.dropSeries(i)
 	for _, s := range series { // copied, because a part of the slice would keep all of it in memory
 		size := s.size()
-		if len(i.series) == maxSeriesPerClient || c.series == maxSeries || c.texts+size > maxTexts {
+		if len(i.series) == maxSeriesPerClient || c.series == maxSeries || c.bytes+size > maxSeriesBytes {
 			return
 		}
 		i.series = append(i.series, s)
-		c.series, c.texts = c.series+1, c.texts+size
+		c.series, c.bytes = c.series+1, c.bytes+size
 	}
 }
 
 func (c *clients) dropSeries(i *instance) {
 	for _, s := range i.series {
-		c.texts -= s.size()
+		c.bytes -= s.size()
 	}
 	c.series, i.series = c.series-len(i.series), nil
 }

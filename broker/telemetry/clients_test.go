@@ -26,7 +26,7 @@ func TestTextsAreBounded(t *testing.T) {
 			kept += s.size()
 		}
 	}
-	if kept > maxTexts || kept < maxTexts-series[0].size() {
+	if kept > maxSeriesBytes || kept < maxSeriesBytes-series[0].size() {
 		t.Errorf("%d bytes are kept", kept)
 	}
 	if n := keep(99); n != 0 {

@@ -67,7 +67,7 @@ func (f *Forwarder) add(who Client, data []byte) {
 	if err != nil || len(message) == 0 {
 		return // Service.Push has refused invalid metrics before
 	}
-	size := int64(len(message))
+	size := int64(cap(message))
 	if f.bytes.Add(size) <= maxQueuedBytes {
 		select {
 		case f.queue <- message:
@@ -85,7 +85,7 @@ func (f *Forwarder) run(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 		case message := <-f.queue:
-			f.bytes.Add(-int64(len(message)))
+			f.bytes.Add(-int64(cap(message)))
 			f.send(ctx, message)
 		}
 	}

@@ -19,9 +19,10 @@ type Series struct {
 	Value      float64
 }
 
-// size returns the size of the name and the attributes, in bytes.
+// size returns about the memory of the series, in bytes.
 func (s *Series) size() int {
-	n := len(s.Name)
+	const seriesBytes, attributeBytes = 80, 32
+	n := seriesBytes + len(s.Name) + cap(s.Attributes)*attributeBytes
 	for _, a := range s.Attributes {
 		n += len(a[0]) + len(a[1])
 	}

@@ -24,6 +24,9 @@ const sentSuffix = ".sent"
 // maxUnsentBytes limits the lines that are kept in memory until the topic has them.
 const maxUnsentBytes = 4 << 20
 
+// lineBytes is about the memory of an unsentLine without its text.
+const lineBytes = 128
+
 // unsentLines has the newest lines that the topic lacks, so that they are sent whatever happens to the file.
 // Older lines are read from the files.
 type unsentLines struct {
@@ -41,14 +44,14 @@ type unsentLine struct {
 func (u *unsentLines) add(text []byte, entry Chain) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	u.lines, u.bytes = append(u.lines, unsentLine{bytes.Clone(text), entry}), u.bytes+len(text)
+	u.lines, u.bytes = append(u.lines, unsentLine{bytes.Clone(text), entry}), u.bytes+len(text)+lineBytes
 	for u.bytes > maxUnsentBytes {
 		u.dropFirst()
 	}
 }
 
 func (u *unsentLines) dropFirst() {
-	u.before, u.bytes = u.lines[0].entry, u.bytes-len(u.lines[0].text)
+	u.before, u.bytes = u.lines[0].entry, u.bytes-len(u.lines[0].text)-lineBytes
 	u.lines[0], u.lines = unsentLine{}, u.lines[1:]
 }
 

@@ -17,6 +17,7 @@ type Group struct {
 	targets    map[string]target
 	partitions map[ids.TopicIDPartition]partitionState
 	sets       map[*modern.Set]int // number of members by subscribed topic names
+	setBytes   int                 // of these sets
 	names      map[string]int      // number of sets that contain the topic
 	regexes    map[string]int      // number of members by regular expression
 	resolved   map[string]ResolvedRegex

@@ -34,19 +34,23 @@ func (gs *Groups) Replay(key, value records.Record, loading bool, now int64) {
 	case *records.ConsumerGroupMemberMetadataKey:
 		v, _ := value.(*records.ConsumerGroupMemberMetadataValue)
 		w.memberMetadata(k.MemberID, v)
+		g.recountMember(k.MemberID)
 	case *records.ConsumerGroupTargetAssignmentMetadataKey:
 		v, _ := value.(*records.ConsumerGroupTargetAssignmentMetadataValue)
 		w.assignmentEpoch(v)
 	case *records.ConsumerGroupTargetAssignmentMemberKey:
 		v, _ := value.(*records.ConsumerGroupTargetAssignmentMemberValue)
 		w.target(k.MemberID, v)
+		g.recountMember(k.MemberID)
 	case *records.ConsumerGroupCurrentMemberAssignmentKey:
 		v, _ := value.(*records.ConsumerGroupCurrentMemberAssignmentValue)
 		w.currentAssignment(k.MemberID, v)
+		g.recountMember(k.MemberID)
 	case *records.ConsumerGroupRegularExpressionKey:
 		v, _ := value.(*records.ConsumerGroupRegularExpressionValue)
 		w.regex(k.RegularExpression, v)
 	}
+	g.recount()
 	w.finish()
 }
 
@@ -258,8 +262,10 @@ func (g *Group) countSet(s *modern.Set, n int) {
 	switch after := count(g.sets, s, n); {
 	case before == 0:
 		g.groups.Subscriptions.Retain(s)
+		g.setBytes += s.Bytes()
 	case after == 0:
 		g.groups.Subscriptions.Release(s)
+		g.setBytes -= s.Bytes()
 	default:
 		return
 	}

@@ -38,6 +38,7 @@ type groupState struct {
 	History   rebalance.History
 
 	table           *tableState
+	counted         countedBytes
 	stored          bool // the group is in its table
 	hasJob          bool
 	wakeTimer       Timer
@@ -93,7 +94,9 @@ func (g *Group[M]) RemoveMember(m M) {
 	g.table.members--
 	if delete(g.byID, base.ID); len(g.List) == 0 {
 		delete(g.table.withMembers, g.ID)
+		g.List, g.byID, g.statics = nil, nil, nil // they would keep their memory
 	}
+	base.addBytes(-base.bytes)
 	base.removed = true
 }
 
@@ -178,6 +181,7 @@ func (g *Group[M]) Interval(stable bool, now int64) int32 {
 func (g *groupState) EndRebalance(now int64) {
 	if g.History.Running() && g.Epoch >= g.History.To() {
 		done := g.History.End(now)
+		g.countHistory()
 		g.table.events = append(g.table.events, LogEvent{Group: g.ID, Epoch: g.Epoch, Text: "rebalanced", Rebalance: &done})
 	}
 }

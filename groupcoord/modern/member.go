@@ -18,6 +18,7 @@ type Member struct {
 
 	in       *groupState
 	instance *string
+	bytes    int // see SetBytes
 	removed  bool
 	timers   [stepCount]Timer
 

@@ -42,12 +42,13 @@ type tableState struct {
 	// InlineSize is the sum of members and partitions from which a group assigns in a Job.
 	InlineSize int
 
-	rules       Rules
-	withMembers map[string]struct{} // changes of topics and settings concern only these groups
-	timers      timer.Queue[deadline]
-	events      []LogEvent // caused by replayed records
-	rebalances  uint64
-	members     int
+	rules                   Rules
+	withMembers             map[string]struct{} // changes of topics and settings concern only these groups
+	timers                  timer.Queue[deadline]
+	events                  []LogEvent // caused by replayed records
+	rebalances              uint64
+	members                 int
+	groupBytes, memberBytes int // see Bytes
 	// settingsVersion grows when settings change. A group with an older version reads its
 	// settings again.
 	settingsVersion uint64
@@ -105,6 +106,7 @@ func (t *Table[G, M]) Remove(g G) {
 	}
 	t.timers.Cancel(&base.wakeTimer)
 	base.stored = false
+	base.uncount()
 	t.members -= len(base.List)
 	delete(t.byID, base.ID)
 	delete(t.withMembers, base.ID)

@@ -52,22 +52,23 @@ func Commit(req *kmsg.OffsetCommitRequest, maxMetadata int, now int64) ([]runtim
 	return out, topics
 }
 
-// Additions returns the number of partitions in a commit that have no offset yet, and the size of their metadata.
-func (s *Store) Additions(req *kmsg.OffsetCommitRequest) (count, metadataBytes int) {
+// AddedBytes returns about the memory for the partitions in a commit that have no offset yet.
+func (s *Store) AddedBytes(req *kmsg.OffsetCommitRequest) (bytes int) {
 	topics := s.groups[req.Group]
 	for _, t := range req.Topics {
-		parts := topics[t.Topic]
+		parts, count := topics[t.Topic], 0
 		for _, p := range t.Partitions {
 			if _, exists := parts[p.Partition]; exists {
 				continue
 			}
 			count++
 			if p.Metadata != nil {
-				metadataBytes += len(*p.Metadata)
+				bytes += len(*p.Metadata)
 			}
 		}
+		bytes += sizeOfTopic(t.Topic, len(parts)+count) - sizeOfTopic(t.Topic, len(parts))
 	}
-	return count, metadataBytes
+	return bytes
 }
 
 // commitRecord appends a record's key and value to dst, and returns the record and the

@@ -29,6 +29,7 @@ type keptOffsets struct {
 	groups     map[string]map[ids.TopicID]map[int32]keptPartition
 	byTopic    modern.GroupIndex[ids.TopicID]
 	byProducer map[int64]map[records.KeptOffsetKey]struct{} // those whose transactions are open
+	count      int
 }
 
 // keptPartition has the kept offsets of one group and partition by producer. The committed one has batch.NoProducerID.
@@ -49,6 +50,9 @@ func (s *Store) ReplayKept(key records.KeptOffsetKey, v *records.KeptOffsetValue
 	open := key.ProducerID != batch.NoProducerID
 	topics := ensure(&k.groups, key.GroupID)
 	parts := topics[key.TopicID]
+	if _, exists := parts[key.Partition][key.ProducerID]; !exists {
+		k.count++
+	}
 	ensure(&parts, key.Partition)[key.ProducerID] = keptOffset{KeptOffsetValue: *v, open: open}
 	topics[key.TopicID] = parts
 	k.byTopic.Add(key.TopicID, key.GroupID)
@@ -75,6 +79,9 @@ func (k *keptOffsets) remove(key records.KeptOffsetKey) {
 	}
 	topics := k.groups[key.GroupID]
 	parts := topics[key.TopicID]
+	if _, exists := parts[key.Partition][key.ProducerID]; exists {
+		k.count--
+	}
 	delete(parts[key.Partition], key.ProducerID)
 	if len(parts[key.Partition]) == 0 {
 		delete(parts, key.Partition)

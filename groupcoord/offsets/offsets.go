@@ -56,7 +56,7 @@ type Store struct {
 	openByGroup   map[string]int                    // number of keys with pending offsets, by group
 	byTopic       modern.GroupIndex[string]         // groups with committed offsets
 	count         int
-	metadataBytes int
+	bytes         int      // of the committed offsets
 	last          lastUsed // see partitionsOf
 	kept          keptOffsets
 }
@@ -71,9 +71,6 @@ func New() *Store {
 
 // Len returns the number of committed offsets.
 func (s *Store) Len() int { return s.count }
-
-// MetadataBytes returns the size of the metadata of the committed offsets.
-func (s *Store) MetadataBytes() int { return s.metadataBytes }
 
 // Empty reports whether there are neither committed nor pending offsets.
 func (s *Store) Empty() bool { return s.count == 0 && len(s.pending) == 0 }
@@ -99,19 +96,20 @@ func (s *Store) put(p offsetKey, c Committed) {
 		topics[p.topic] = parts
 		s.byTopic.Add(p.topic, p.group)
 	}
-	s.set(parts, p.partition, c)
+	s.set(parts, p.topic, p.partition, c)
 }
 
-func (s *Store) set(parts partitions, partition int32, c Committed) {
+func (s *Store) set(parts partitions, topic string, partition int32, c Committed) {
 	old, exists := parts[partition]
 	if exists {
 		c.Progress = old.after(c.Offset-old.Offset, c.CommitTime)
 	} else {
 		c.Progress = Progress{MovedAt: c.CommitTime}
 		s.count++
+		s.bytes += sizeOfTopic(topic, len(parts)+1) - sizeOfTopic(topic, len(parts))
 	}
 	parts[partition] = c
-	s.metadataBytes += len(c.Metadata) - len(old.Metadata)
+	s.bytes += len(c.Metadata) - len(old.Metadata)
 }
 
 func (s *Store) remove(p offsetKey) {
@@ -121,7 +119,7 @@ func (s *Store) remove(p offsetKey) {
 		return
 	}
 	s.count--
-	s.metadataBytes -= len(parts[p.partition].Metadata)
+	s.bytes -= len(parts[p.partition].Metadata) + sizeOfTopic(p.topic, len(parts)) - sizeOfTopic(p.topic, len(parts)-1)
 	s.last = lastUsed{} // s.last may be a map that is deleted below
 	delete(parts, p.partition)
 	if len(parts) == 0 {

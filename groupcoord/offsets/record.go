@@ -115,7 +115,8 @@ func (s *Store) ReplayRecord(e *runtime.Entry, ensure func(group []byte)) bool {
 	}
 	c.LogOffset = e.Offset
 	ensure(k.group)
-	s.set(s.partitionsOf(k.group, k.topic), k.partition, c)
+	parts := s.partitionsOf(k.group, k.topic)
+	s.set(parts, s.last.topic, k.partition, c)
 	return true
 }
 

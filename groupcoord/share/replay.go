@@ -53,19 +53,23 @@ func (gs *Groups) Replay(key, value records.Record, loading bool, now int64) {
 	case *records.ShareGroupMemberMetadataKey:
 		v, _ := value.(*records.ShareGroupMemberMetadataValue)
 		w.memberMetadata(k.MemberID, v)
+		g.recountMember(k.MemberID)
 	case *records.ShareGroupTargetAssignmentMetadataKey:
 		v, _ := value.(*records.ShareGroupTargetAssignmentMetadataValue)
 		w.assignmentEpoch(v)
 	case *records.ShareGroupTargetAssignmentMemberKey:
 		v, _ := value.(*records.ShareGroupTargetAssignmentMemberValue)
 		w.target(k.MemberID, v)
+		g.recountMember(k.MemberID)
 	case *records.ShareGroupCurrentMemberAssignmentKey:
 		v, _ := value.(*records.ShareGroupCurrentMemberAssignmentValue)
 		w.currentAssignment(k.MemberID, v)
+		g.recountMember(k.MemberID)
 	case *records.ShareGroupStatePartitionMetadataKey:
 		v, _ := value.(*records.ShareGroupStatePartitionMetadataValue)
 		w.partitionStates(v)
 	}
+	g.recount()
 }
 
 // recordReplay applies one record to its group.

@@ -59,7 +59,8 @@ func (g *Group) SetDescription(r *kmsg.StreamsGroupTopologyDescriptionUpdateRequ
 	if bad := checkNodes(&r.TopologyDescription); bad != nil {
 		return bad
 	}
-	g.description = &r.TopologyDescription
+	g.description, g.descriptionBytes = &r.TopologyDescription, sizeOfDescription(&r.TopologyDescription)
+	g.recount()
 	return nil
 }
 

@@ -32,8 +32,9 @@ type Group struct {
 	shutdownBy string       // the member that has asked the application to shut down
 	endpoints  endpoints
 
-	description *kmsg.TopologyDescription
-	askedAt     int64 // ms, when a member was last asked for the description
+	description      *kmsg.TopologyDescription
+	descriptionBytes int
+	askedAt          int64 // ms, when a member was last asked for the description
 
 	settings        Settings
 	settingsVersion uint64

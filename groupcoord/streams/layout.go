@@ -15,6 +15,7 @@ type storedTopology struct {
 	topics     *modern.Set         // that must exist
 	readBy     map[string]string   // the subtopology that reads a source or repartition topic
 	changelogs map[string][]string // by subtopology
+	bytes      int                 // about its memory
 }
 
 // noTopology is the topology of a group until the record of its topology is replayed.
@@ -22,6 +23,7 @@ var noTopology = &storedTopology{Topology: &topology.Topology{Epoch: -1}, topics
 
 func (gs *Groups) indexTopology(t *topology.Topology) *storedTopology {
 	out := &storedTopology{Topology: t, topics: gs.Subscriptions.SetOf(topology.Required(t)), readBy: map[string]string{}, changelogs: map[string][]string{}}
+	out.bytes = sizeOfTopology(t)
 	for i := range t.Subtopologies {
 		s := &t.Subtopologies[i]
 		for _, name := range s.SourceTopics {

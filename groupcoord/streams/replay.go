@@ -56,16 +56,20 @@ func (gs *Groups) Replay(key, value records.Record, loading bool, now int64) {
 	case *records.StreamsGroupMemberMetadataKey:
 		v, _ := value.(*records.StreamsGroupMemberMetadataValue)
 		w.memberMetadata(k.MemberID, v)
+		g.recountMember(k.MemberID)
 	case *records.StreamsGroupTargetAssignmentMetadataKey:
 		v, _ := value.(*records.StreamsGroupTargetAssignmentMetadataValue)
 		w.assignmentEpoch(v)
 	case *records.StreamsGroupTargetAssignmentMemberKey:
 		v, _ := value.(*records.StreamsGroupTargetAssignmentMemberValue)
 		w.target(k.MemberID, v)
+		g.recountMember(k.MemberID)
 	case *records.StreamsGroupCurrentMemberAssignmentKey:
 		v, _ := value.(*records.StreamsGroupCurrentMemberAssignmentValue)
 		w.currentAssignment(k.MemberID, v)
+		g.recountMember(k.MemberID)
 	}
+	g.recount()
 	if !loading && g.atRest() {
 		g.EndRebalance(now)
 	}
@@ -102,6 +106,7 @@ func (w *recordReplay) epoch(v *records.StreamsGroupMetadataValue) {
 func (w *recordReplay) topology(v *records.StreamsGroupTopologyValue) {
 	g := w.g
 	g.topology, g.layout, g.description, g.askedAt = noTopology, nil, nil, 0
+	g.descriptionBytes = 0
 	if v != nil {
 		g.topology = g.groups.indexTopology(v)
 	}

@@ -33,7 +33,7 @@ func (s *Service) InitProducerID(admit fair.Admission, req *kmsg.InitProducerIDR
 	id := *req.TransactionalID
 	s.run(id, func(store *txnstate.Store, x txnstate.Context) txnstate.Decision {
 		isNew := store.Get(id) == nil && x.FreshID < 0 // the second run, with a producer id, is admitted already
-		if isNew && admit.Check(s.o.Table, idBytes) != nil {
+		if isNew && admit.Check(s.o.Table, int64(txnstate.BytesOfID(id))) != nil {
 			return txnstate.Decision{Err: kerr.CoordinatorLoadInProgress}
 		}
 		return store.Init(id, req.TransactionTimeoutMillis, expected, x)

@@ -216,11 +216,8 @@ func (sh *shard) ShiftDeadlines(ms int64) {
 	sh.nextAborts += ms
 }
 
-// idBytes is about the memory of a transactional id.
-const idBytes = 400
-
 // Measure implements runtime.Measured.
-func (sh *shard) Measure() { sh.counted.Set(sh.s.o.Table, sh.store.Len(), sh.store.Len()*idBytes) }
+func (sh *shard) Measure() { sh.counted.Set(sh.s.o.Table, sh.store.Len(), sh.store.Bytes()) }
 
 // Unloaded implements runtime.Machine.
 func (sh *shard) Unloaded() {

@@ -55,7 +55,7 @@ type Node struct {
 	// RequestBytes limits the memory for the requests that are being read or handled; -1 = no limit. It is
 	// queued.max.request.bytes, or what FitInto has chosen.
 	RequestBytes int64
-	// SessionBytes limits the memory for fetch sessions; 0 unless FitInto has chosen it. Waiting fetches get twice as much.
+	// SessionBytes limits the memory for fetch sessions; 0 unless FitInto has chosen it. Parsed schemas get as much, and waiting fetches twice.
 	SessionBytes int64
 	// LargeBatchBytes is the memory for decompressing large batches; 0 unless FitInto has chosen it.
 	LargeBatchBytes int64

@@ -12,6 +12,9 @@ import (
 // EntryBytes is about the memory of a producer that is not packed.
 const EntryBytes = 240
 
+// loneBytes is the same for the only producer of a partition, whose map has room for eight.
+const loneBytes = 400
+
 // packFrom is the number of producers from which a state packs those whose transactions end. Most partitions have a
 // few producers that go on, and unpacking would cost them an allocation per transaction.
 const packFrom = 16
@@ -20,7 +23,12 @@ const packFrom = 16
 func (s *State) Len() int { return len(s.producers) + s.packed.count }
 
 // Bytes returns about the memory of the producers.
-func (s *State) Bytes() int { return len(s.producers)*EntryBytes + s.packed.bytes() }
+func (s *State) Bytes() int {
+	if len(s.producers) == 1 {
+		return loneBytes + s.packed.bytes()
+	}
+	return len(s.producers)*EntryBytes + s.packed.bytes()
+}
 
 // find returns a producer for reading, or nil. A packed producer is copied to the buffer, which can be on the stack.
 func (s *State) find(id int64, buffer *producer) *producer {

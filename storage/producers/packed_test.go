@@ -3,11 +3,11 @@ package producers
 import (
 	"fmt"
 	"math/rand/v2"
-	"runtime"
 	"slices"
 	"testing"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/tests/rig/allocations"
 )
 
 // The model has one state for each producer, which is never packed.
@@ -56,13 +56,7 @@ func TestPackedProducersAnswerAsOthers(t *testing.T) {
 // Three coordinators hand out the ids, each from its own blocks of 1,000.
 func TestProducersOfOneTransactionNeedLittleMemory(t *testing.T) {
 	const count, mostBytes = 90_000, 72
-	heapBytes := func() int {
-		var m runtime.MemStats
-		runtime.GC()
-		runtime.ReadMemStats(&m)
-		return int(m.HeapAlloc)
-	}
-	before, s := heapBytes(), &State{}
+	heap, s := allocations.Live(t), &State{}
 	for i := range int64(count) {
 		id, at := i/3000*3000+i%3*1000+i%3000/3, ids.Offset(2*i)
 		s.Apply(&Batch{ProducerID: id, First: at, Last: at, Transactional: true})
@@ -70,9 +64,9 @@ func TestProducersOfOneTransactionNeedLittleMemory(t *testing.T) {
 		s.AdvanceHighWatermark(at + 2)
 	}
 	for range 2 {
-		used := heapBytes() - before
-		if s.Len() != count || used > count*mostBytes || s.Bytes() < used*9/10 || s.Bytes() > count*mostBytes {
-			t.Errorf("%d producers take %d bytes, and count as %d", s.Len(), used, s.Bytes())
+		heap.WantCounted(t, s.Bytes)
+		if s.Len() != count || heap.Growth(t) > count*mostBytes || s.Bytes() > count*mostBytes {
+			t.Errorf("%d producers take %d bytes, and count as %d", s.Len(), heap.Growth(t), s.Bytes())
 		}
 		s = reloaded(t, s, true)
 	}

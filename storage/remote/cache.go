@@ -55,7 +55,7 @@ type entry struct {
 }
 
 // entryOverhead estimates the memory of an entry without its content.
-const entryOverhead = 256
+const entryOverhead = 464
 
 // cache accounts for the memory of all readers. Entries without pins are removed when the budget is exceeded.
 type cache struct {

@@ -16,6 +16,7 @@ import (
 type Store struct {
 	byID     map[string]*Transaction
 	timeouts timer.Queue[*Transaction] // timeouts of Ongoing transactions
+	bytes    int
 }
 
 // New makes an empty Store.
@@ -87,6 +88,9 @@ func (s *Store) Replay(key, value []byte) error {
 	}
 	id := k.(*staterecords.TransactionLogKey).TransactionalID
 	t := s.byID[id]
+	if t != nil {
+		s.bytes -= t.bytes()
+	}
 	if v == nil {
 		if t != nil {
 			s.timeouts.Cancel(&t.timeout)
@@ -101,6 +105,7 @@ func (s *Store) Replay(key, value []byte) error {
 	}
 	t.Value = *v.(*staterecords.TransactionLogValue)
 	normalize(t.Value.TransactionPartitions)
+	s.bytes += t.bytes()
 	if t.Status() == Ongoing && t.Value.TransactionTimeoutMs != NoTimeout {
 		s.timeouts.Set(&t.timeout, t.Value.TransactionStartTimestampMs+int64(t.Value.TransactionTimeoutMs))
 	} else {
