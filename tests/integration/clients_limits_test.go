@@ -245,11 +245,11 @@ func TestApplicationWithoutStateIsAdmitted(t *testing.T) {
 
 func TestPartitionsOfQueuesCountForTheirCreator(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
-		const groupBytes, partitionBytes, partitions = 5000, 1000, 20
-		c, _ := startCoordinators(t, map[string]string{stateLimit: "400000", "gregor.topic.undelete.ms": "0"})
+		const groupBytes, partitionBytes, partitions = 3000 + len("careless01"), 1000, 20
+		c, _ := startCoordinators(t, map[string]string{stateLimit: fmt.Sprint(16 * (groupBytes + partitions*partitionBytes)), "gregor.topic.undelete.ms": "0"})
 		c.CreateTopic("jobs", nil, slices.Repeat([][]int32{{1}}, partitions)...)
 		join := func(name string, n int) error {
-			req := &kmsg.ShareGroupHeartbeatRequest{GroupID: fmt.Sprint(name, n), MemberID: "m", SubscribedTopicNames: []string{"jobs"}}
+			req := &kmsg.ShareGroupHeartbeatRequest{GroupID: fmt.Sprintf("%8s%02d", name, n), MemberID: "m", SubscribedTopicNames: []string{"jobs"}}
 			return kerr.ErrorForCode(tenant{c, name, 1}.ask(n, req).(*kmsg.ShareGroupHeartbeatResponse).ErrorCode)
 		}
 		if n := untilRefused(c, kerr.CoordinatorLoadInProgress, func(n int) error { return join("careless", n) }); n != 17 {
@@ -265,7 +265,7 @@ func TestPartitionsOfQueuesCountForTheirCreator(t *testing.T) {
 		c.Restart(1)
 		wantQueues(18, partitions)
 		c.Await(func() error { // until its member's session ends
-			_, err := c.Admin.DeleteGroup(c.Ctx, "careless1")
+			_, err := c.Admin.DeleteGroup(c.Ctx, "careless01")
 			return err
 		})
 		wantQueues(17, partitions)

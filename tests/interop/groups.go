@@ -23,7 +23,7 @@ func (s *suite) groups() {
 	s.run("groups/all-clients-in-one/consumer", func(t *c) { t.mixedClients(true) })
 	s.migrations()
 	s.groupVerbs()
-	s.heldHeartbeats()
+	s.heartbeats()
 	s.idleConsumers()
 	s.groupsMove()
 	s.pipelined()

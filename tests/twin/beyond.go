@@ -90,9 +90,9 @@ var beyond = []struct {
 		"A JoinGroup with a malformed subscription to a consumer group is answered INCONSISTENT_GROUP_PROTOCOL (KAFKA-20662). A SyncGroup to a loading coordinator is answered REBALANCE_IN_PROGRESS (KAFKA-21468).",
 		"A static member keeps its place in a full group while it restarts. Kafka 4.3 answers GROUP_MAX_SIZE_REACHED.",
 		"A ConsumerGroupHeartbeat gets the assignment again if the member [may have missed it](../internals/timeouts-and-retries.md#repeated-requests-of-clients). In the previous epoch it need not report its partitions; Kafka answers FENCED_MEMBER_EPOCH then.",
-		"When a classic member leaves or expires, the group's record is written again, with a session of 1 ms for " +
-			"that member. Kafka stores nothing before the next assignment, so a coordinator that is elected in " +
-			"between waits for the member's session.",
+		"When a classic member leaves or expires, gregor stores that in a small record, which Kafka skips. Kafka stores nothing " +
+			"before the next assignment, so a coordinator that is elected in between waits for the member's session.",
+		"Members of consumer and share groups get a [shorter heartbeat interval](../internals/decisions/0005-heartbeat-intervals.md) than their group's.",
 		"Classic members of a consumer group need no common assignor; the group becomes classic only if they have " +
 			"one. Kafka answers INCONSISTENT_GROUP_PROTOCOL.",
 		"A member's OffsetCommit for an unknown topic id is answered UNKNOWN_TOPIC_OR_PARTITION. Kafka answers " +
@@ -114,7 +114,7 @@ var beyond = []struct {
 		"A commit of more than 100 offsets that exceeds max.message.bytes of __consumer_offsets is written in several batches. Kafka answers UNKNOWN_SERVER_ERROR.",
 	}},
 	{aboutShareGroups, []string{
-		"The coordinator of a share group assigns partitions as soon as their share state exists, and answers held heartbeats then. In Kafka the next heartbeat of a member, up to 5 s later, starts the assignment. Unless share.assignment.interval.ms is configured, the least time between two assignments depends on the size of the group.",
+		"The coordinator of a share group assigns partitions as soon as their share state exists. In Kafka the next heartbeat of a member, up to 5 s later, starts the assignment. Unless share.assignment.interval.ms is configured, the least time between two assignments depends on the size of the group.",
 		"If a member of a share group sends no heartbeat within its interval and 2 s after a coordinator has loaded the group, other members get its partitions too. In Kafka they wait for the end of its session.",
 		"The partitions of a share session [deliver equal numbers of records](queues.md#fairness-between-partitions), and the assignor spreads each topic evenly. In Kafka, a worker's commits change which partitions it is served from (KAFKA-21344).",
 		"A WriteShareGroupState with a batch that ends before it begins is answered INVALID_REQUEST. It makes Kafka's coordinator loop indefinitely.",
@@ -130,7 +130,7 @@ var beyond = []struct {
 		"A stateful task moves only when its new owner has restored the state as a warm-up task; `streams.num.warmup.replicas=0` turns this off. StreamsGroupDescribe shows the final target, and the warm-up tasks in the current assignment. Kafka assigns no warm-up tasks.",
 		"A standby task becomes active in one step, so the client keeps its stores open. With Kafka, the client closes one more store. Apache's RestoreIntegrationTest counts the closed stores, so its test of a promoted standby task fails with gregor in a streams group.",
 		"Standby tasks are spread over the values of `streams.rack.aware.assignment.tags`. Kafka only reports members that lack these tags.",
-		"Tasks are assigned without waiting for a heartbeat. As in consumer groups, heartbeats are held until something changes, and their interval is shorter during a rebalance.",
+		"Tasks are assigned without waiting for a heartbeat. As in consumer groups, members get a shorter heartbeat interval.",
 		"An internal topic that could not be created is tried again after 1 s, and then after pauses that double up to 10 s. The status has the last reason all the time. Kafka waits for two heartbeat intervals, and reports no reason while it tries again.",
 		"The status about the assignment interval goes only to members without tasks.",
 		"A topology may have at most 10,000 subtopologies and 1,000,000 tasks (STREAMS_INVALID_TOPOLOGY beyond). Kafka has no limit.",

@@ -120,10 +120,9 @@ func (m *member) run() {
 	}
 }
 
-// leave returns when the member has left. A real client sends its leave at once. Here another request ends a held heartbeat.
+// leave returns when the member has left.
 func (m *member) leave() {
 	close(m.stop)
-	_, _ = m.line.do(kmsg.NewPtrApiVersionsRequest()) // the heartbeat reports an error of the connection
 	<-m.left
 }
 
