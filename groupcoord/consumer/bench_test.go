@@ -92,7 +92,7 @@ func TestHeartbeatWithoutNewsAllocatesNothing(t *testing.T) {
 	b := c.request("member-00000007", g.Epoch)
 	if n := testing.AllocsPerRun(100, func() {
 		c.at.Now++
-		if r, d, bad := c.gs.Heartbeat(g, b, nil, c.at); bad != nil || !r.Idle || d.Records != nil {
+		if r, d, bad := c.gs.Heartbeat(g, b, nil, c.at); bad != nil || r.Assignment || d.Records != nil {
 			t.Fatalf("%+v %+v %v", r, d, bad)
 		}
 	}); n != 0 {

@@ -78,7 +78,7 @@ func TestRevocationWaitsForANewerReport(t *testing.T) {
 		}
 		reply, d, _ := s.gs.Heartbeat(g, &HeartbeatRequest{Req: r, ClientID: "c", Host: "h"}, nil, s.at)
 		s.write(d)
-		if m := g.Member("b"); m.Assigned.count() != want.assigned || m.Revoking.count() != want.revoking || reply.Idle {
+		if m := g.Member("b"); m.Assigned.count() != want.assigned || m.Revoking.count() != want.revoking {
 			t.Fatalf("heartbeat %d: %+v\n%s", i, reply, picture(s.gs))
 		}
 		if r.MemberEpoch = reply.Epoch; i == 0 {

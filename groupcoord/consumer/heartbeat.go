@@ -422,7 +422,7 @@ func (g *Group) intervalOf(id string, m *MemberState, now int64) int32 {
 
 // nothingNew answers an idle heartbeat.
 func (g *Group) nothingNew(m *Member, now int64) Reply {
-	return Reply{Reply: modern.Reply{MemberID: m.ID, Epoch: m.Epoch, Interval: g.intervalOf(m.ID, &m.MemberState, now), Idle: m.Status != MemberUnrevoked}}
+	return Reply{Reply: modern.Reply{MemberID: m.ID, Epoch: m.Epoch, Interval: g.intervalOf(m.ID, &m.MemberState, now)}}
 }
 
 // reply returns the answer to a heartbeat. The answer contains the member's state after the decision.
@@ -434,6 +434,5 @@ func (c *change) reply(d *draft, was *MemberState, r *kmsg.ConsumerGroupHeartbea
 	if r.MemberEpoch == modern.EpochJoin || full || d.remind || !d.Assigned.equal(was.Assigned) {
 		out.Assigned, out.Assignment = d.Assigned, true
 	}
-	out.Idle = len(c.out) == 0 && !out.Assignment && d.Status != MemberUnrevoked && !d.delayed
 	return out
 }

@@ -48,8 +48,6 @@ type Reply struct {
 	Epoch      int32
 	Interval   int32 // ms until the next heartbeat; 0 for a member that left
 	Assignment bool  // the answer includes the member's assignment
-	// Idle says that the answer contains nothing new and that no change is pending.
-	Idle bool
 	// FixedInterval says that the interval must not be shortened.
 	FixedInterval bool
 }

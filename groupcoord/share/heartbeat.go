@@ -66,7 +66,7 @@ func (gs *Groups) Heartbeat(b *HeartbeatRequest, ctx modern.DecisionContext) (Re
 		g.heard(m, ctx.Now)
 	}
 	if m != nil && g.idle(m, b) {
-		return Reply{Reply: modern.Reply{MemberID: m.ID, Epoch: m.Epoch, Interval: g.interval(g.Epoch), Idle: true}}, Decision{}, nil
+		return Reply{Reply: modern.Reply{MemberID: m.ID, Epoch: m.Epoch, Interval: g.interval(g.Epoch)}}, Decision{}, nil
 	}
 	c := &change{gs: gs, g: g, ctx: ctx}
 	d := c.draft(m, b)
@@ -155,7 +155,6 @@ func (c *change) heartbeat(d *draft, r *kmsg.ShareGroupHeartbeatRequest) Reply {
 	if asked || changed {
 		out.Assigned, out.Assignment = c.assignmentToSend(d), true
 	}
-	out.Idle = len(c.out) == 0 && !out.Assignment && r.MemberEpoch == d.Epoch
 	return out
 }
 

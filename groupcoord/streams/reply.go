@@ -13,7 +13,9 @@ import (
 type Reply struct {
 	modern.Reply
 	// Create has the internal topics that the broker must create. It must not be changed.
-	Create   []kmsg.CreateTopicsRequestTopic
+	Create []kmsg.CreateTopicsRequestTopic
+	// Idle says that the answer contains nothing new and that no change is pending.
+	Idle     bool
 	assigned holdings
 	statuses []status
 }

@@ -41,3 +41,22 @@ func TestNextCoordinatorKnowsALeave(t *testing.T) {
 		}
 	})
 }
+
+// Java repeats a refused join without a pause, so its connection must pause.
+func TestRetriableRefusalOfAJoinIsThrottled(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		c := newRepeater(t, false, "2")
+		join := func(member string, want ...error) *kmsg.ConsumerGroupHeartbeatResponse {
+			return c.ask(&kmsg.ConsumerGroupHeartbeatRequest{
+				Version: 1, Group: "g", MemberID: member, InstanceID: new("i"), RebalanceTimeoutMillis: 30_000,
+				SubscribedTopicNames: []string{"t"}, Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{},
+			}, want...).(*kmsg.ConsumerGroupHeartbeatResponse)
+		}
+		if ms := join("crashed").ThrottleMillis; ms != 0 {
+			t.Errorf("a member that has joined pauses for %d ms", ms)
+		}
+		if join("restarted", kerr.CoordinatorLoadInProgress).ThrottleMillis == 0 {
+			t.Error("a refused member does not pause")
+		}
+	})
+}
