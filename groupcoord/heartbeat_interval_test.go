@@ -84,3 +84,41 @@ func TestPartitionsMoveWithinASecond(t *testing.T) {
 		}
 	})
 }
+
+// The members of a very large group whose partitions stay reach a new epoch one after another, or skip it.
+func TestJoinToAVeryLargeGroupCausesNoBurstOfRecords(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newTestCoordinator(nil)
+		defer h.close()
+		h.lead(1)
+		all := make([]*consumerClient, 1200)
+		for i := range all {
+			all[i] = &consumerClient{h: h, id: fmt.Sprintf("m%04d", i)}
+		}
+		advancedAfter := func(ms int64) (members int) {
+			h.wait(ms)
+			for _, m := range all {
+				before := m.epoch
+				if m.heartbeat(nil); m.epoch > before {
+					members++
+				}
+			}
+			return members
+		}
+		for range 5 {
+			advancedAfter(5000)
+		}
+		join := func(id string) { (&consumerClient{h: h, id: id}).heartbeat(nil) }
+		join("first")
+		h.wait(0)
+		if early, late := advancedAfter(1000), advancedAfter(4000); early > len(all)/4 || early+late != len(all) {
+			t.Errorf("%d members reach the epoch in a second, and %d later", early, late)
+		}
+		join("assigned at once")
+		h.wait(0)
+		join("pending")
+		if n := advancedAfter(0); n > 0 {
+			t.Errorf("%d members reach an epoch while the next assignment is pending", n)
+		}
+	})
+}

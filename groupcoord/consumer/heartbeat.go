@@ -79,7 +79,7 @@ func (gs *Groups) Heartbeat(g *Group, b *HeartbeatRequest, before []runtime.Reco
 		}
 	}
 	missed := m != nil && m.mayLackAssignment(b)
-	if m != nil && !missed && idle(g, m, b) {
+	if m != nil && !missed && idle(g, m, b, ctx.Now) {
 		m.RestartSession(ctx.Now)
 		m.recordReport(b)
 		g.setDescribes(m.regex(), b, ctx.Now)
@@ -176,12 +176,12 @@ func (c *change) decision() Decision {
 
 // idle reports whether the heartbeat and its answer contain nothing new. Nearly all
 // heartbeats are idle.
-func idle(g *Group, m *Member, b *HeartbeatRequest) bool {
+func idle(g *Group, m *Member, b *HeartbeatRequest, now int64) bool {
 	r := b.Req
 	return r.MemberEpoch == m.Epoch && m.Epoch > 0 && m.Classic == nil &&
 		(r.InstanceID == nil || modern.Same(r.InstanceID, m.Instance)) && r.RackID == nil && r.RebalanceTimeoutMillis == -1 &&
 		r.SubscribedTopicNames == nil && r.SubscribedTopicRegex == nil && r.ServerAssignor == nil &&
-		m.ClientID == b.ClientID && m.Host == b.Host && (g.isCurrent(m) || g.skipsEpoch(m))
+		m.ClientID == b.ClientID && m.Host == b.Host && (g.isCurrent(m) || g.skipsEpoch(m, now))
 }
 
 // isCurrent reports whether the group needs no assignment, and the member can take no step.
@@ -191,12 +191,20 @@ func (g *Group) isCurrent(m *Member) bool {
 
 // skipsEpoch reports whether a member of a very large group has its target, and may wait for the next assignment. During a
 // rolling deployment, every member would otherwise write a record for every assignment.
-func (g *Group) skipsEpoch(m *Member) bool {
+func (g *Group) skipsEpoch(m *Member, now int64) bool {
 	sameTopic := func(has OwnedTopic, target assignor.TopicPartitions) bool {
 		return has.Topic == target.Topic && slices.Equal(has.Partitions, target.Partitions)
 	}
-	return g.IsVeryLarge() && g.Epoch > g.AssignmentEpoch && m.Status == MemberStable &&
+	return g.IsVeryLarge() && (g.Epoch > g.AssignmentEpoch || g.awaitsTurn(m, now)) && m.Status == MemberStable &&
 		slices.EqualFunc(m.Assigned, g.targets[m.ID].assignment, sameTopic)
+}
+
+// awaitsTurn spreads the records with a new epoch over the group's own heartbeat interval. All at once, they would delay
+// the members whose partitions move.
+func (g *Group) awaitsTurn(m *Member, now int64) bool {
+	index, _ := g.IndexOf(m.ID)
+	delay := int64(g.Settings().HeartbeatInterval) * int64(index) / int64(len(g.List))
+	return m.Epoch < g.AssignmentEpoch && now >= g.AssignedAt && now < g.AssignedAt+delay
 }
 
 // admit returns a draft of the member, or of a new member, and checks the member's epoch.
