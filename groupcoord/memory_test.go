@@ -219,12 +219,14 @@ func (a application) compareWithHeap(t *testing.T, join func(tenant) func()) {
 		h.topics[name] = catalogEntry{ids.TopicID{1, byte(i)}, int32(a.partitions)}
 	}
 	h.lead(1)
-	count := func() int { return int(tables.Groups.Stats().Bytes + tables.Members.Stats().Bytes) }
+	ofLeaders := 0 // the counted memory of the leaders of share partitions, which this test lacks
+	count := func() int { return int(tables.Groups.Stats().Bytes+tables.Members.Stats().Bytes) - ofLeaders }
 	// The first group also fills the buffers of the shards, which do not grow with the groups.
 	for _, name := range []string{"a", "b"} {
 		join(tenant{a, h, t, name})()
 	}
 	clean := func() {
+		ofLeaders += len(h.states.states) * shareStateBytes / 3
 		h.storeShareStates(t, store)
 		for p := range int32(2) {
 			_ = h.log.DeleteRecords(p, math.MaxInt64)

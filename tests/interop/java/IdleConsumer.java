@@ -7,9 +7,10 @@ import org.apache.kafka.clients.consumer.*;
 import org.apache.kafka.common.Metric;
 
 /**
- * Reads TOPIC until a record arrives, and then polls for 15 s more. For these 15 s it prints the CPU time of
+ * Reads TOPIC until a record arrives, and then polls for 22 s more. For these 22 s it prints the CPU time of
  * all Java threads in percent of one core, and how often per second the client has checked its sockets. It also
- * prints how many connections were closed. The request timeout is 3 s.
+ * prints how many connections were closed. The request timeout is 3 s. The time outlasts the short heartbeat
+ * intervals after a rebalance, by two of the longest intervals.
  * KIND is classic, consumer or share.
  *
  * usage: IdleConsumer BOOTSTRAP TOPIC GROUP KIND
@@ -39,7 +40,7 @@ public class IdleConsumer {
         Metric selects = find(metrics, "select-total"), closes = find(metrics, "connection-close-total");
         long began = System.nanoTime(), cpu = cpuNanos();
         double before = (double) selects.metricValue(), closedBefore = (double) closes.metricValue();
-        while (System.nanoTime() - began < 15_000_000_000L) poll.getAsInt();
+        while (System.nanoTime() - began < 22_000_000_000L) poll.getAsInt();
         double nanos = System.nanoTime() - began;
         System.out.printf(Locale.ROOT, "%.1f %% of a core, %.0f selects a second, %.0f connections closed%n",
             100 * (cpuNanos() - cpu) / nanos, 1e9 * ((double) selects.metricValue() - before) / nanos,

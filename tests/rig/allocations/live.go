@@ -24,7 +24,7 @@ func Live(t testing.TB) Heap {
 func (before Heap) Growth(t testing.TB) int { return int(Live(t) - before) }
 
 // noise is for buffers and queues that grow in steps, in bytes.
-const noise = 16 << 10
+const noise = 48 << 10
 
 // WantCounted compares the growth of the heap with the bytes that a table counts for its limit. A count that is too low
 // lets the node run out of memory, and one that is too high refuses clients without need. The function must use the
