@@ -28,7 +28,7 @@ public class IdleConsumer {
             }
             return;
         }
-        config.putAll(Map.of("group.protocol", args[3], "auto.offset.reset", "earliest"));
+        config.putAll(Map.of("group.protocol", args[3], "auto.offset.reset", "earliest", "enable.auto.commit", false));
         try (KafkaConsumer<String, String> consumer = new KafkaConsumer<>(config)) {
             consumer.subscribe(List.of(args[1]));
             measure(() -> consumer.poll(wait).count(), consumer.metrics());
