@@ -29,7 +29,7 @@ import (
 	"github.com/gregorbroker/gregor/broker/telemetry"
 	"github.com/gregorbroker/gregor/broker/tier"
 	"github.com/gregorbroker/gregor/controller/image"
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/internal/bubble"
 	"github.com/gregorbroker/gregor/internal/fair"
 	"github.com/gregorbroker/gregor/protocol/configs"
@@ -235,7 +235,7 @@ func (b *Broker) Publish(d *image.Delta, img *image.Image) {
 	b.groups.Apply(d, img)
 	b.shares.Apply(d, img)
 	if d.Topics() != nil {
-		b.readers.Resign(func(k sharestate.Key, epoch ids.LeaderEpoch) bool {
+		b.readers.Resign(func(k deliverystate.Key, epoch ids.LeaderEpoch) bool {
 			p, err := b.replicas.GetByID(k.TopicID, k.Partition)
 			return err == nil && p.May(authority.Lead, epoch) == nil
 		})

@@ -10,7 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/gregorbroker/gregor/controller/image"
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/sharegroup"
 )
@@ -19,7 +19,7 @@ import (
 // leader no answers. Meanwhile the heartbeats ask the controller to move each partition that has no running jobs.
 func (b *Broker) DrainQueues(ctx context.Context) {
 	var reported map[extensions.DrainingPartition]bool
-	left := b.readers.DrainForStop(ctx, func(awaited []sharestate.Key) bool {
+	left := b.readers.DrainForStop(ctx, func(awaited []deliverystate.Key) bool {
 		if reported == nil {
 			b.o.Logger.Info("Shutdown is waiting for running queue jobs; other partitions can change leaders now",
 				zap.Duration("atMost", sharegroup.MaxDrainMs*time.Millisecond), queuesField(b.Image(), awaited))
@@ -40,7 +40,7 @@ func (b *Broker) DrainQueues(ctx context.Context) {
 }
 
 // queuesField names the first few partitions of queues for the log.
-func queuesField(img *image.Image, keys []sharestate.Key) zap.Field {
+func queuesField(img *image.Image, keys []deliverystate.Key) zap.Field {
 	const most = 10
 	var names []string
 	for _, k := range keys {

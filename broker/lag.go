@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/gregorbroker/gregor/groupcoord"
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
@@ -22,7 +22,7 @@ func (b *Broker) LogEnds(list []ids.TopicPartition) map[ids.TopicPartition]ids.O
 }
 
 // ShareBacklogs returns what the lag of share groups is computed from, with one result for each backlog.
-func (b *Broker) ShareBacklogs(list []sharestate.Backlog) []groupcoord.LogEnd {
+func (b *Broker) ShareBacklogs(list []deliverystate.Backlog) []groupcoord.LogEnd {
 	return b.groups.LogEnds(list, endsTimeout)
 }
 

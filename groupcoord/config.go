@@ -3,7 +3,7 @@ package groupcoord
 import (
 	"github.com/gregorbroker/gregor/groupcoord/consumer"
 	"github.com/gregorbroker/gregor/groupcoord/modern"
-	"github.com/gregorbroker/gregor/groupcoord/share"
+	"github.com/gregorbroker/gregor/groupcoord/sharemembers"
 	"github.com/gregorbroker/gregor/groupcoord/streams"
 )
 
@@ -101,14 +101,14 @@ func (c *Config) consumers(settings func(string) modern.Settings) consumer.Confi
 }
 
 // shareGroups returns the configuration of share groups.
-func (c *Config) shareGroups(settings func(string) modern.Settings) share.Config {
+func (c *Config) shareGroups(settings func(string) modern.Settings) sharemembers.Config {
 	if settings == nil {
 		own := modern.Settings{
 			SessionTimeout: c.ShareSessionTimeout, HeartbeatInterval: c.ShareHeartbeatInterval, AssignmentInterval: c.ShareAssignmentInterval,
 		}
 		settings = func(string) modern.Settings { return own }
 	}
-	return share.Config{MaxSize: int(c.ShareMaxSize), RackAware: c.ShareRackAware, RebalanceInterval: c.RebalanceInterval, Settings: settings}
+	return sharemembers.Config{MaxSize: int(c.ShareMaxSize), RackAware: c.ShareRackAware, RebalanceInterval: c.RebalanceInterval, Settings: settings}
 }
 
 // streamsGroups returns the configuration of streams groups.

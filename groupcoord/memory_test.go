@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/groupcoord/streams"
 	"github.com/gregorbroker/gregor/internal/fair"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -170,7 +170,7 @@ func (x tenant) commitAndDeleteTopics() (leave func()) {
 }
 
 // storeShareStates moves the states of share groups into the store of a real coordinator of such states.
-func (h *testCoordinator) storeShareStates(t *testing.T, store *sharestate.Store) {
+func (h *testCoordinator) storeShareStates(t *testing.T, store *deliverystate.Store) {
 	for key := range h.states.states {
 		for _, r := range store.Initialize(key, 1, 0, 1).Records {
 			if err := store.Replay(0, r.Key, r.Value); err != nil {
@@ -213,7 +213,7 @@ func (a application) compareWithHeap(t *testing.T, join func(tenant) func()) {
 	settings := h.svc.streamsConfig.Settings("")
 	settings.SessionTimeout = math.MaxInt32
 	h.svc.streamsConfig.Settings = func(string) streams.Settings { return settings }
-	tables, store := fair.NewTables(), sharestate.NewStore(500)
+	tables, store := fair.NewTables(), deliverystate.NewStore(500)
 	h.svc.tables = tables
 	for i, name := range a.topicNames() {
 		h.topics[name] = catalogEntry{ids.TopicID{1, byte(i)}, int32(a.partitions)}

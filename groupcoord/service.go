@@ -34,7 +34,7 @@ import (
 	"github.com/gregorbroker/gregor/groupcoord/consumer"
 	"github.com/gregorbroker/gregor/groupcoord/modern"
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/groupcoord/streams"
 	"github.com/gregorbroker/gregor/internal/fair"
 	"github.com/gregorbroker/gregor/protocol/batch"
@@ -62,7 +62,7 @@ type Options struct {
 	Streams          StreamsOptions
 	// LogEnds looks up the partitions of backlogs, on this or other brokers. It returns at once. Later,
 	// it calls the callback `done` on another goroutine, with one result for each backlog.
-	LogEnds func(backlogs []sharestate.Backlog, done func([]LogEnd))
+	LogEnds func(backlogs []deliverystate.Backlog, done func([]LogEnd))
 	Clock   Clock
 	Logger  *zap.Logger
 	// NewUUID returns the random part of new member ids.
@@ -78,7 +78,7 @@ type ShareOptions struct {
 	// Settings returns the current settings of a share group. If it is nil, the settings in Config apply.
 	Settings func(group string) modern.Settings
 	// States is used to send requests to the coordinators that store the states of share groups.
-	States sharestate.GroupPersister
+	States deliverystate.GroupPersister
 	// Transactional reports whether a group accepts records in transactions. If it is nil, no group does.
 	Transactional func(group string) bool
 	// Leaders sends requests about claims to the leaders of partitions.
@@ -115,7 +115,7 @@ type Service struct {
 	share            ShareOptions
 	streamsConfig    streams.Config
 	streamsProtocol  func() bool
-	logEnds          func([]sharestate.Backlog, func([]LogEnd))
+	logEnds          func([]deliverystate.Backlog, func([]LogEnd))
 	count            counters
 }
 

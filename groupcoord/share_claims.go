@@ -8,7 +8,7 @@ import (
 
 	"github.com/gregorbroker/gregor/groupcoord/claims"
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -121,14 +121,14 @@ func claimError(err error) error {
 }
 
 // hasShareState reports whether the topic exists, and the group has a state for the partition.
-func (sh *shard) hasShareState(k sharestate.Key) bool {
+func (sh *shard) hasShareState(k deliverystate.Key) bool {
 	g := sh.share.Get(k.Group)
 	_, exists := sh.s.topics.NameOf(k.TopicID)
 	return exists && g != nil && g.HasState(ids.TopicIDPartition{Topic: k.TopicID, Partition: k.Partition})
 }
 
 // keepsShareState is hasShareState, but also holds while the topic is deleted and can return.
-func (sh *shard) keepsShareState(k sharestate.Key) bool {
+func (sh *shard) keepsShareState(k deliverystate.Key) bool {
 	g := sh.share.Get(k.Group)
 	return sh.hasShareState(k) || sh.keptPartitions(k.TopicID) > 0 && g != nil && g.HasState(ids.TopicIDPartition{Topic: k.TopicID, Partition: k.Partition})
 }
@@ -141,7 +141,7 @@ func (sh *shard) keptPartitions(id ids.TopicID) int32 {
 }
 
 // ListClaims answers a leader's request of the kind claims.List.
-func (s *Service) ListClaims(k sharestate.Key, done func(claims.Reply)) {
+func (s *Service) ListClaims(k deliverystate.Key, done func(claims.Reply)) {
 	readGroup(s, k.Group,
 		func(sh *shard) claims.Reply { return claims.Reply{Status: claims.Done, Claims: sh.claims.List(k)} },
 		func(error) claims.Reply { return claims.Reply{} }, done)

@@ -2,7 +2,7 @@ package groupcoord
 
 import (
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
-	"github.com/gregorbroker/gregor/groupcoord/share"
+	"github.com/gregorbroker/gregor/groupcoord/sharemembers"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
@@ -10,8 +10,8 @@ import (
 // deleteShareStates deletes the states of all partitions of a share group, and then the group. Until
 // the group is deleted, its record lists the partitions as being deleted. The request can therefore be
 // repeated after a failure.
-func (s *Service) deleteShareStates(sh *shard, g *share.Group, id string, done func(code int16)) runtime.Outcome {
-	partitions, records := sh.share.DeleteStates(g, sh.image(), sh.keptPartitions)
+func (s *Service) deleteShareStates(sh *shard, g *sharemembers.Group, id string, done func(code int16)) runtime.Outcome {
+	partitions, records := sh.sharemembers.DeleteStates(g, sh.image(), sh.keptPartitions)
 	return runtime.Outcome{Records: records, Done: func(_ int64, err error) {
 		if err != nil {
 			done(code(err))

@@ -5,7 +5,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/groupcoord/modern"
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/frame"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -24,7 +24,7 @@ type LogEnd struct {
 }
 
 // Lag returns the number of unfinished records of a share group. s.HasLag must be true.
-func (e LogEnd) Lag(s *sharestate.State) int64 {
+func (e LogEnd) Lag(s *deliverystate.State) int64 {
 	if e.Counted {
 		return min(e.Records, s.Lag(e.Offset))
 	}
@@ -70,8 +70,8 @@ type sharePartition struct {
 	topic      string
 	id         ids.TopicID // zero: the topic does not exist
 	partition  int32
-	state      sharestate.State
-	unfinished sharestate.Backlog
+	state      deliverystate.State
+	unfinished deliverystate.Backlog
 	end        LogEnd
 }
 
@@ -109,19 +109,19 @@ func (s *Service) readShareOffsets(group string, d *shareOffsets, done func(*sha
 	all := newFanIn(len(d.partitions), func([]struct{}) { s.readLogEnds(d, done) })
 	for i := range d.partitions {
 		p := &d.partitions[i]
-		p.state = sharestate.State{StartOffset: -1, DeliveryCompleteCount: -1}
+		p.state = deliverystate.State{StartOffset: -1, DeliveryCompleteCount: -1}
 		if p.end.Err != nil || p.id.IsZero() || p.partition < 0 || p.partition >= s.topics.Partitions(p.topic) { // the persister would wait for a state that cannot exist
 			all.set(i, struct{}{})
 			continue
 		}
-		key := sharestate.Key{Group: group, TopicID: p.id, Partition: p.partition}
+		key := deliverystate.Key{Group: group, TopicID: p.id, Partition: p.partition}
 		s.readShareState(key, p, func() { all.set(i, struct{}{}) })
 	}
 }
 
 // readShareState reads the summary of a state. If records after its start offset are finished, it also reads which.
-func (s *Service) readShareState(key sharestate.Key, p *sharePartition, done func()) {
-	s.share.States.ReadSummary(key, ids.NoEpoch, func(summary sharestate.State, err *kerr.Error) {
+func (s *Service) readShareState(key deliverystate.Key, p *sharePartition, done func()) {
+	s.share.States.ReadSummary(key, ids.NoEpoch, func(summary deliverystate.State, err *kerr.Error) {
 		if err == nil {
 			p.state, p.unfinished = summary, summary.Backlog(key)
 		}
@@ -129,7 +129,7 @@ func (s *Service) readShareState(key sharestate.Key, p *sharePartition, done fun
 			done()
 			return
 		}
-		s.share.States.Read(key, ids.NoEpoch, func(state sharestate.State, err *kerr.Error) {
+		s.share.States.Read(key, ids.NoEpoch, func(state deliverystate.State, err *kerr.Error) {
 			if err == nil {
 				p.unfinished = state.Backlog(key)
 			}
@@ -139,7 +139,7 @@ func (s *Service) readShareState(key sharestate.Key, p *sharePartition, done fun
 }
 
 func (s *Service) readLogEnds(d *shareOffsets, done func(*shareOffsets)) {
-	var asked []sharestate.Backlog
+	var asked []deliverystate.Backlog
 	var at []*sharePartition
 	for i := range d.partitions {
 		if p := &d.partitions[i]; p.state.HasLag() {

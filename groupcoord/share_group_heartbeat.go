@@ -3,19 +3,19 @@ package groupcoord
 import (
 	"github.com/gregorbroker/gregor/groupcoord/modern"
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
-	"github.com/gregorbroker/gregor/groupcoord/share"
+	"github.com/gregorbroker/gregor/groupcoord/sharemembers"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // ShareGroupHeartbeat handles version 1.
 func (s *Service) ShareGroupHeartbeat(c Caller, req *kmsg.ShareGroupHeartbeatRequest, reply func(*kmsg.ShareGroupHeartbeatResponse)) {
-	b := &shareHeartbeat{send: reply, HeartbeatRequest: share.HeartbeatRequest{Req: req, ClientID: c.ClientID, Host: c.Host}}
-	if !s.share.Enabled() {
+	b := &shareHeartbeat{send: reply, HeartbeatRequest: sharemembers.HeartbeatRequest{Req: req, ClientID: c.ClientID, Host: c.Host}}
+	if !s.sharemembers.Enabled() {
 		b.refuse(&modern.Refusal{Error: kerr.UnsupportedVersion})
 		return
 	}
-	if bad := share.Check(req); bad != nil {
+	if bad := sharemembers.Check(req); bad != nil {
 		b.refuse(bad)
 		return
 	}
@@ -24,11 +24,11 @@ func (s *Service) ShareGroupHeartbeat(c Caller, req *kmsg.ShareGroupHeartbeatReq
 
 // shareHeartbeat is a ShareGroupHeartbeat that is being handled.
 type shareHeartbeat struct {
-	share.HeartbeatRequest
+	sharemembers.HeartbeatRequest
 	memberHeartbeat
 	send     func(*kmsg.ShareGroupHeartbeatResponse)
-	reply    share.Reply
-	decision share.Decision
+	reply    sharemembers.Reply
+	decision sharemembers.Decision
 }
 
 func (b *shareHeartbeat) decide(sh *shard, now int64) (_ *modern.Reply, bad *modern.Refusal) {
@@ -40,7 +40,7 @@ func (b *shareHeartbeat) decide(sh *shard, now int64) (_ *modern.Reply, bad *mod
 			return nil, tableIsFull(err)
 		}
 	}
-	b.reply, b.decision, bad = sh.share.Heartbeat(&b.HeartbeatRequest, sh.context(now))
+	b.reply, b.decision, bad = sh.sharemembers.Heartbeat(&b.HeartbeatRequest, sh.context(now))
 	return &b.reply.Reply, bad
 }
 

@@ -3,8 +3,8 @@ package groupcoord
 import (
 	"github.com/gregorbroker/gregor/groupcoord/modern"
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
-	"github.com/gregorbroker/gregor/groupcoord/share"
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/sharemembers"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"go.uber.org/zap"
@@ -13,27 +13,27 @@ import (
 // shareGroups holds the share groups (KIP-932). Members of the classic protocol cannot join
 // them.
 type shareGroups struct {
-	*share.Groups
-	modernGroups[*share.Group]
+	*sharemembers.Groups
+	modernGroups[*sharemembers.Group]
 }
 
 func newShareGroups(sh *shard) groupKind {
-	gs := share.New(sh.cfg.shareGroups(sh.s.share.Settings))
-	sh.share = &shareGroups{gs, modernGroups[*share.Group]{sh, gs, "share group "}}
+	gs := sharemembers.New(sh.cfg.shareGroups(sh.s.sharemembers.Settings))
+	sh.share = &shareGroups{gs, modernGroups[*sharemembers.Group]{sh, gs, "share group "}}
 	return sh.share
 }
 
 func (k *shareGroups) expire(now int64) runtime.Outcome {
 	d := k.Expire(k.sh.context(now))
 	k.startJob(d.Job, func(d modern.Decision) runtime.Outcome {
-		return k.outcome(share.Decision{Decision: d, Regrouped: true}, nil)
+		return k.outcome(sharemembers.Decision{Decision: d, Regrouped: true}, nil)
 	})
 	return k.outcome(d, nil)
 }
 
 // outcome converts a decision into an Outcome. The callback `then`, if it is not nil, is called after
 // the append. It receives the error of the append, or nil.
-func (k *shareGroups) outcome(d share.Decision, then func(now int64, err error)) runtime.Outcome {
+func (k *shareGroups) outcome(d sharemembers.Decision, then func(now int64, err error)) runtime.Outcome {
 	k.log(d.Events)
 	return runtime.Outcome{Records: d.Records, Done: func(now int64, err error) {
 		if err != nil {
@@ -50,7 +50,7 @@ func (k *shareGroups) outcome(d share.Decision, then func(now int64, err error))
 // initializeStates creates the state of partitions that a group wants to read, and then reports to the
 // group that these partitions can be assigned. The callback `done` receives one error, or nil, for
 // each partition.
-func (s *Service) initializeStates(sh *shard, init *share.Initialization, done func([]*kerr.Error)) {
+func (s *Service) initializeStates(sh *shard, init *sharemembers.Initialization, done func([]*kerr.Error)) {
 	all := newFanIn(len(init.Partitions), func(errs []*kerr.Error) {
 		failed := make([]bool, len(errs))
 		for i, err := range errs {
@@ -73,7 +73,7 @@ func (s *Service) initializeStates(sh *shard, init *share.Initialization, done f
 				report(runtime.ErrNotCoordinator)
 				return runtime.Outcome{}
 			}
-			return sh.share.outcome(sh.share.StatesInitialized(init, failed, sh.context(now)), func(_ int64, err error) { report(err) })
+			return sh.share.outcome(sh.sharemembers.StatesInitialized(init, failed, sh.context(now)), func(_ int64, err error) { report(err) })
 		}, report)
 	})
 	for i, tp := range init.Partitions {
@@ -82,10 +82,10 @@ func (s *Service) initializeStates(sh *shard, init *share.Initialization, done f
 }
 
 // shareStates returns a Persister that creates and deletes states only while this shard is the coordinator.
-func (sh *shard) shareStates() sharestate.Persister {
-	return sh.s.share.States.While(func() bool { return sh.s.rt.Serves(sh.partition, sh) })
+func (sh *shard) shareStates() deliverystate.Persister {
+	return sh.s.sharemembers.States.While(func() bool { return sh.s.rt.Serves(sh.partition, sh) })
 }
 
-func stateKey(group string, tp ids.TopicIDPartition) sharestate.Key {
-	return sharestate.Key{Group: group, TopicID: tp.Topic, Partition: tp.Partition}
+func stateKey(group string, tp ids.TopicIDPartition) deliverystate.Key {
+	return deliverystate.Key{Group: group, TopicID: tp.Topic, Partition: tp.Partition}
 }

@@ -8,23 +8,23 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/frame"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// stateStore is a sharestate.Persister in memory. Each request is answered by a goroutine.
+// stateStore is a deliverystate.Persister in memory. Each request is answered by a goroutine.
 type stateStore struct {
 	mu     sync.Mutex
-	states map[sharestate.Key]sharestate.State
+	states map[deliverystate.Key]deliverystate.State
 	fail   *kerr.Error // the error of all requests; nil = they succeed
 	calls  []string
 	delay  chan struct{} // if not nil, new requests wait until it is closed
 }
 
-func (s *stateStore) call(name string, k sharestate.Key, change func(), done func(*kerr.Error)) {
+func (s *stateStore) call(name string, k deliverystate.Key, change func(), done func(*kerr.Error)) {
 	delay := s.delay
 	go func() {
 		if delay != nil {
@@ -42,23 +42,23 @@ func (s *stateStore) call(name string, k sharestate.Key, change func(), done fun
 }
 
 // While ignores its condition, because a stateStore makes no retries.
-func (s *stateStore) While(func() bool) sharestate.Persister { return s }
+func (s *stateStore) While(func() bool) deliverystate.Persister { return s }
 
-func (s *stateStore) Initialize(k sharestate.Key, epoch int32, start ids.Offset, done func(*kerr.Error)) {
+func (s *stateStore) Initialize(k deliverystate.Key, epoch int32, start ids.Offset, done func(*kerr.Error)) {
 	s.call("initialize", k, func() {
 		if s.states == nil {
-			s.states = map[sharestate.Key]sharestate.State{}
+			s.states = map[deliverystate.Key]deliverystate.State{}
 		}
-		s.states[k] = sharestate.State{StateEpoch: epoch, StartOffset: start, DeliveryCompleteCount: -1}
+		s.states[k] = deliverystate.State{StateEpoch: epoch, StartOffset: start, DeliveryCompleteCount: -1}
 	}, done)
 }
 
-func (s *stateStore) Delete(k sharestate.Key, done func(*kerr.Error)) {
+func (s *stateStore) Delete(k deliverystate.Key, done func(*kerr.Error)) {
 	s.call("delete", k, func() { delete(s.states, k) }, done)
 }
 
-func (s *stateStore) ReadSummary(k sharestate.Key, _ ids.LeaderEpoch, done func(sharestate.State, *kerr.Error)) {
-	found := sharestate.State{StartOffset: -1}
+func (s *stateStore) ReadSummary(k deliverystate.Key, _ ids.LeaderEpoch, done func(deliverystate.State, *kerr.Error)) {
+	found := deliverystate.State{StartOffset: -1}
 	s.call("summary", k, func() {
 		if state, ok := s.states[k]; ok {
 			found = state
@@ -66,19 +66,19 @@ func (s *stateStore) ReadSummary(k sharestate.Key, _ ids.LeaderEpoch, done func(
 	}, func(err *kerr.Error) { done(found, err) })
 }
 
-func (s *stateStore) Read(_ sharestate.Key, leader ids.LeaderEpoch, done func(sharestate.State, *kerr.Error)) {
+func (s *stateStore) Read(_ deliverystate.Key, leader ids.LeaderEpoch, done func(deliverystate.State, *kerr.Error)) {
 	if leader != ids.NoEpoch {
 		panic("the group coordinator must not fence the leader of a partition")
 	}
-	go done(sharestate.State{}, kerr.CoordinatorNotAvailable) // the lag is then computed from the summary
+	go done(deliverystate.State{}, kerr.CoordinatorNotAvailable) // the lag is then computed from the summary
 }
 
-func (s *stateStore) Write(sharestate.Key, sharestate.State, func(*kerr.Error)) {
+func (s *stateStore) Write(deliverystate.Key, deliverystate.State, func(*kerr.Error)) {
 	panic("the group coordinator does not write states")
 }
 
 // logEndsAt100 says that all partitions end at offset 100.
-func logEndsAt100(partitions []sharestate.Backlog, done func([]LogEnd)) {
+func logEndsAt100(partitions []deliverystate.Backlog, done func([]LogEnd)) {
 	go done(slices.Repeat([]LogEnd{{Offset: 100}}, len(partitions)))
 }
 
@@ -255,8 +255,8 @@ func TestOffsetsOfAShareGroup(t *testing.T) {
 		if got := described(); got != "0 t-2:7 lag -1" {
 			t.Fatalf("not read yet: %s", got)
 		}
-		key := sharestate.Key{Group: "g", TopicID: ids.TopicID{15: 7}, Partition: 2}
-		h.states.states[key] = sharestate.State{StartOffset: 7, DeliveryCompleteCount: 3}
+		key := deliverystate.Key{Group: "g", TopicID: ids.TopicID{15: 7}, Partition: 2}
+		h.states.states[key] = deliverystate.State{StartOffset: 7, DeliveryCompleteCount: 3}
 		if got := described(); got != "0 t-2:7 lag 90" {
 			t.Fatalf("read: %s", got)
 		}

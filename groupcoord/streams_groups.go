@@ -6,7 +6,7 @@ import (
 	"github.com/gregorbroker/gregor/groupcoord/classic"
 	"github.com/gregorbroker/gregor/groupcoord/modern"
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/groupcoord/streams"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -58,10 +58,10 @@ func (k *streamsGroups) outcome(d streams.Decision, then func(now int64, err err
 // measureChangelogs looks up the ends of partitions, and reports them to the group. If the shard was loaded
 // again meanwhile, it ignores the result and measures itself.
 func (s *Service) measureChangelogs(m *streams.Measurement) {
-	asked := make([]sharestate.Backlog, len(m.Partitions))
+	asked := make([]deliverystate.Backlog, len(m.Partitions))
 	for i, tp := range m.Partitions {
 		if asked[i].Key = stateKey(m.Group, tp); m.Count {
-			asked[i].Ranges = []sharestate.Range{{To: math.MaxInt64}}
+			asked[i].Ranges = []deliverystate.Range{{To: math.MaxInt64}}
 		}
 	}
 	s.logEnds(asked, func(found []LogEnd) {

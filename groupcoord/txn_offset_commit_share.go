@@ -5,7 +5,7 @@ import (
 
 	"github.com/gregorbroker/gregor/groupcoord/claims"
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/internal/fair"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -41,7 +41,7 @@ func (s *Service) acceptInTransaction(admit fair.Admission, req *kmsg.TxnOffsetC
 
 // parseAccepted returns the records that a request names, with one element per partition. An unknown topic gets the zero id.
 func (s *Service) parseAccepted(req *kmsg.OffsetCommitRequest) (out []claims.Accepted, err error) {
-	index, count := map[sharestate.Key]int{}, 0
+	index, count := map[deliverystate.Key]int{}, 0
 	for _, t := range req.Topics {
 		id := ids.TopicID(t.TopicID)
 		if req.Version < commitByTopicID {
@@ -58,7 +58,7 @@ func (s *Service) parseAccepted(req *kmsg.OffsetCommitRequest) (out []claims.Acc
 			if count += len(ranges); count > claims.MaxRanges {
 				return nil, claims.ErrTooMany
 			}
-			k := sharestate.Key{Group: req.Group, TopicID: id, Partition: p.Partition}
+			k := deliverystate.Key{Group: req.Group, TopicID: id, Partition: p.Partition}
 			if _, again := index[k]; !again {
 				index[k], out = len(out), append(out, claims.Accepted{Key: k})
 			}

@@ -1,7 +1,7 @@
 package sharegroup
 
 import (
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
@@ -68,7 +68,7 @@ func (p *Partition) checkState() {
 }
 
 // endOf returns the offset after the last record that a state describes without its checkpoint, which Apache Kafka does not store.
-func endOf(s *sharestate.State) ids.Offset {
+func endOf(s *deliverystate.State) ids.Offset {
 	end := s.StartOffset
 	if n := len(s.Batches); n > 0 {
 		end = max(end, s.Batches[n-1].Last+1)
@@ -78,7 +78,7 @@ func endOf(s *sharestate.State) ids.Offset {
 
 // stateRead ends a check. If the coordinator is not available, the members continue with the window. The check
 // must then be repeated: an outdated window that has finished all records makes no write that could be fenced.
-func (p *Partition) stateRead(s sharestate.State, err *kerr.Error) {
+func (p *Partition) stateRead(s deliverystate.State, err *kerr.Error) {
 	p.mu.Lock()
 	// Two resets can have the same epoch, and Apache Kafka reuses those of a deleted group, so the offsets count too.
 	// The start offset may also be the same, because a record that waits keeps it from moving.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/gregorbroker/gregor/groupcoord/claims"
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/internal/backoff"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/sharegroup/window"
@@ -55,7 +55,7 @@ func (s *Service) HandleClaim(r claims.Request, leader ids.LeaderEpoch, done fun
 func (p *Partition) handleClaim(r claims.Request, done func(claims.Reply)) {
 	s := p.service.Settings(p.key.Group).Settings
 	p.mu.Lock()
-	var changes []sharestate.Batch
+	var changes []deliverystate.Batch
 	var status claims.Status
 	var before []claims.Claim
 	outdated := false
@@ -101,7 +101,7 @@ func (p *Partition) handleClaim(r claims.Request, done func(claims.Reply)) {
 // hold claims records in the window. It returns either the answer, or changes that must be stored before the
 // answer Done. That write fails if another leader has read the state, and may thus have finished the records.
 // It also tells the next leader that they were handed out. The caller holds p.mu.
-func (p *Partition) hold(c claims.Claim, s *window.Settings) (_ []sharestate.Batch, before []claims.Claim, _ claims.Status) {
+func (p *Partition) hold(c claims.Claim, s *window.Settings) (_ []deliverystate.Batch, before []claims.Claim, _ claims.Status) {
 	name, ranges := claimName(c), claimRanges(c)
 	preceding, err := p.window.Preceding(name, ranges, s)
 	if err == nil {
@@ -118,14 +118,14 @@ func (p *Partition) hold(c claims.Claim, s *window.Settings) (_ []sharestate.Bat
 		before = append(before, claims.Claim{ID: id, Ranges: claims.Ranges{claims.Range(other.Ranges[0])}})
 	}
 	p.watchClaims()
-	return claimBatches(c, sharestate.Available, 1), before, claims.Unavailable
+	return claimBatches(c, deliverystate.Available, 1), before, claims.Unavailable
 }
 
 // commit finishes the records of a claim. It returns the same changes each time, because an earlier write may have failed.
 // Their delivery count is the highest, so that they replace every stored state. The caller holds p.mu.
-func (p *Partition) commit(c claims.Claim) []sharestate.Batch {
+func (p *Partition) commit(c claims.Claim) []deliverystate.Batch {
 	p.window.Commit(claimRanges(c))
-	return claimBatches(c, sharestate.Acknowledged, math.MaxInt16)
+	return claimBatches(c, deliverystate.Acknowledged, math.MaxInt16)
 }
 
 // abort releases the records of a claim. If that cannot be stored, checkClaims repeats it. The caller holds p.mu.
@@ -137,10 +137,10 @@ func (p *Partition) abort(name string, s *window.Settings) {
 
 // loadClaims continues a load after the state was read. In this order it finds every claim that an earlier
 // leader has confirmed, because that leader can confirm no more.
-func (p *Partition) loadClaims(state *sharestate.State, failures int) {
+func (p *Partition) loadClaims(state *deliverystate.State, failures int) {
 	// A claim stays valid when the setting is turned off or removed. Its records are stored as available.
 	s := p.service.Settings(p.key.Group)
-	handedOut := slices.ContainsFunc(state.Batches, func(b sharestate.Batch) bool { return b.DeliveryState == sharestate.Available })
+	handedOut := slices.ContainsFunc(state.Batches, func(b deliverystate.Batch) bool { return b.DeliveryState == deliverystate.Available })
 	if !s.Transactions && !(handedOut && s.MayHaveClaims) {
 		p.open(state, nil)
 		return
@@ -245,10 +245,10 @@ func claimRanges(c claims.Claim) []window.Range {
 	return out
 }
 
-func claimBatches(c claims.Claim, state sharestate.DeliveryState, deliveries int16) []sharestate.Batch {
-	out := make([]sharestate.Batch, len(c.Ranges))
+func claimBatches(c claims.Claim, state deliverystate.DeliveryState, deliveries int16) []deliverystate.Batch {
+	out := make([]deliverystate.Batch, len(c.Ranges))
 	for i, r := range c.Ranges {
-		out[i] = sharestate.Batch{First: r.First, Last: r.Last, DeliveryState: state, DeliveryCount: deliveries}
+		out[i] = deliverystate.Batch{First: r.First, Last: r.Last, DeliveryState: state, DeliveryCount: deliveries}
 	}
 	return out
 }

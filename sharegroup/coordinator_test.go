@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
@@ -14,7 +14,7 @@ import (
 // coordinator is a share-state coordinator in memory with one key. It carries out one request
 // after the other, each after a delay, and some of them fail.
 type coordinator struct {
-	sharestate.Persister // nil: share partitions only call the methods below
+	deliverystate.Persister // nil: share partitions only call the methods below
 
 	mu      sync.Mutex
 	rng     *rand.Rand
@@ -24,14 +24,14 @@ type coordinator struct {
 	delay   time.Duration
 	leader  ids.LeaderEpoch
 	start   ids.Offset
-	records map[ids.Offset]sharestate.Batch // each batch has one record
+	records map[ids.Offset]deliverystate.Batch // each batch has one record
 
 	epoch     int32       // the state epoch that reads return
 	readError *kerr.Error // of all reads, or nil
 }
 
 func newCoordinator(rng *rand.Rand) *coordinator {
-	return &coordinator{rng: rng, records: map[ids.Offset]sharestate.Batch{}}
+	return &coordinator{rng: rng, records: map[ids.Offset]deliverystate.Batch{}}
 }
 
 // enqueue runs f after the earlier requests.
@@ -63,18 +63,18 @@ func (c *coordinator) work() {
 	}
 }
 
-func (c *coordinator) Read(_ sharestate.Key, leader ids.LeaderEpoch, done func(sharestate.State, *kerr.Error)) {
+func (c *coordinator) Read(_ deliverystate.Key, leader ids.LeaderEpoch, done func(deliverystate.State, *kerr.Error)) {
 	c.enqueue(func() {
 		if c.readError != nil {
-			done(sharestate.State{}, c.readError)
+			done(deliverystate.State{}, c.readError)
 			return
 		}
 		if leader < c.leader {
-			done(sharestate.State{}, kerr.FencedLeaderEpoch)
+			done(deliverystate.State{}, kerr.FencedLeaderEpoch)
 			return
 		}
 		c.leader = leader
-		s := sharestate.State{StateEpoch: c.epoch, LeaderEpoch: leader, StartOffset: c.start}
+		s := deliverystate.State{StateEpoch: c.epoch, LeaderEpoch: leader, StartOffset: c.start}
 		for o := c.start; len(s.Batches) < len(c.records); o++ {
 			if b, ok := c.records[o]; ok {
 				s.Batches = append(s.Batches, b)
@@ -84,11 +84,11 @@ func (c *coordinator) Read(_ sharestate.Key, leader ids.LeaderEpoch, done func(s
 	})
 }
 
-func (c *coordinator) Write(_ sharestate.Key, s sharestate.State, done func(*kerr.Error)) {
+func (c *coordinator) Write(_ deliverystate.Key, s deliverystate.State, done func(*kerr.Error)) {
 	c.enqueue(func() { done(c.write(&s)) })
 }
 
-func (c *coordinator) write(s *sharestate.State) *kerr.Error {
+func (c *coordinator) write(s *deliverystate.State) *kerr.Error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if s.LeaderEpoch < c.leader {
@@ -101,7 +101,7 @@ func (c *coordinator) write(s *sharestate.State) *kerr.Error {
 		for o := b.First; o <= b.Last; o++ {
 			old := c.records[o]
 			if b.DeliveryCount > old.DeliveryCount || b.DeliveryCount == old.DeliveryCount && b.DeliveryState >= old.DeliveryState {
-				c.records[o] = sharestate.Batch{First: o, Last: o, DeliveryState: b.DeliveryState, DeliveryCount: b.DeliveryCount}
+				c.records[o] = deliverystate.Batch{First: o, Last: o, DeliveryState: b.DeliveryState, DeliveryCount: b.DeliveryCount}
 			}
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"time"
 	"weak"
 
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/jobformat"
 )
@@ -33,7 +33,7 @@ type counters struct {
 	expiry *time.Timer // nil while a Partition uses the counters; the group's lock guards it
 }
 
-func (c *counters) stats(k sharestate.Key) extensions.ShareStats {
+func (c *counters) stats(k deliverystate.Key) extensions.ShareStats {
 	x := extensions.ShareStats{Group: k.Group, TopicID: k.TopicID, Partition: k.Partition,
 		Redeliveries: c.redeliveries.Load(), DeadLetters: c.deadLetters.Load(), LostDeadLetters: c.lostDeadLetters.Load(), Deleted: c.deleted.Load()}
 	x.DiscardedAtMs = c.discardedAt.Load()
@@ -101,7 +101,7 @@ func (c *counters) stopExpiry() {
 }
 
 // countersOf returns the counters for a new Partition. The caller holds the group's lock.
-func (s *Service) countersOf(k sharestate.Key) *counters {
+func (s *Service) countersOf(k deliverystate.Key) *counters {
 	st := s.stripeOf(k.Group)
 	c := st.counters[k]
 	if c == nil {
@@ -113,7 +113,7 @@ func (s *Service) countersOf(k sharestate.Key) *counters {
 }
 
 // releaseCounters is called when the Partition of a key is removed. The caller holds the group's lock.
-func (s *Service) releaseCounters(k sharestate.Key) {
+func (s *Service) releaseCounters(k deliverystate.Key) {
 	st := s.stripeOf(k.Group)
 	c := st.counters[k]
 	if c == nil || c.isZero() {
@@ -136,10 +136,10 @@ func (s *Service) releaseCounters(k sharestate.Key) {
 }
 
 // forgetCounters removes the counters of the keys for which gone() is true.
-func (s *Service) forgetCounters(gone func(sharestate.Key) bool) {
-	var keys []sharestate.Key
+func (s *Service) forgetCounters(gone func(deliverystate.Key) bool) {
+	var keys []deliverystate.Key
 	s.eachStripe(func(st *stripe) { keys = slices.AppendSeq(keys, maps.Keys(st.counters)) })
-	for _, k := range slices.DeleteFunc(keys, func(k sharestate.Key) bool { return !gone(k) }) {
+	for _, k := range slices.DeleteFunc(keys, func(k deliverystate.Key) bool { return !gone(k) }) {
 		st := s.stripeOf(k.Group)
 		st.mu.Lock()
 		if c := st.counters[k]; c != nil {

@@ -5,11 +5,11 @@ import (
 	"testing"
 	"weak"
 
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 )
 
 func TestKeptCountersDoNotKeepTheService(t *testing.T) {
-	s, key := New(Options{}), sharestate.Key{Group: "g"}
+	s, key := New(Options{}), deliverystate.Key{Group: "g"}
 	c := s.countersOf(key)
 	c.redeliveries.Add(1)
 	s.releaseCounters(key)

@@ -3,7 +3,7 @@ package sharegroup
 import (
 	"time"
 
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/internal/backoff"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/sharegroup/window"
@@ -17,7 +17,7 @@ const (
 
 // LetterWrite is one attempt to write the dead letters of a share partition.
 type LetterWrite struct {
-	Key      sharestate.Key
+	Key      deliverystate.Key
 	Leader   ids.LeaderEpoch
 	Letters  []window.DeadLetter // by offset
 	Failures int                 // attempts in a row that have failed
@@ -43,7 +43,7 @@ type letterQueue struct {
 
 // Resume loads a share partition whose dead letters wait, even if the group has no session. The parameter `leader` is
 // the epoch in which this broker leads the partition.
-func (s *Service) Resume(k sharestate.Key, leader ids.LeaderEpoch) { s.partition(k, leader, true) }
+func (s *Service) Resume(k deliverystate.Key, leader ids.LeaderEpoch) { s.partition(k, leader, true) }
 
 // writeDeadLetters begins to write the records whose state is archiving to the dead-letter topic. It must also
 // work when the group has no members: the last member can reject a record and leave at once. The caller holds p.mu.
@@ -74,7 +74,7 @@ func (p *Partition) archive(r LetterResult) {
 	p.counters.lostDeadLetters.Add(r.Lost)
 	p.mu.Lock()
 	if changes := p.window.Archive(r.Finished); len(changes) > 0 && p.err == nil {
-		p.store(sharestate.Combine(nil, changes, ids.NoOffset), func(error) {})
+		p.store(deliverystate.Combine(nil, changes, ids.NoOffset), func(error) {})
 	}
 	if len(r.Finished) > 0 {
 		p.letters.since = p.service.Clock()

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
@@ -213,7 +213,7 @@ func (p *Partition) awaitedMembers(since int64) []string {
 }
 
 // undrained returns the partitions with running jobs, and the others that are still storing an answer.
-func (s *Service) undrained(stoppedAt int64) (running, storing []sharestate.Key) {
+func (s *Service) undrained(stoppedAt int64) (running, storing []deliverystate.Key) {
 	for _, p := range s.all() {
 		p.mu.Lock()
 		members := p.awaitedMembers(stoppedAt - unawaitedAgeMs)
@@ -231,7 +231,7 @@ func (s *Service) undrained(stoppedAt int64) (running, storing []sharestate.Key)
 
 // DrainForStop ends the deliveries for good, and waits for the running jobs. Before each pause it
 // calls mayWait with the partitions that this broker must still lead. It returns those that remain.
-func (s *Service) DrainForStop(ctx context.Context, mayWait func([]sharestate.Key) bool) []sharestate.Key {
+func (s *Service) DrainForStop(ctx context.Context, mayWait func([]deliverystate.Key) bool) []deliverystate.Key {
 	s.Drain.stopping.Store(true)
 	stoppedAt := s.Clock()
 	end := stoppedAt + MaxDrainMs

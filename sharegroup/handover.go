@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/sharegroup/window"
@@ -61,7 +61,7 @@ func (p *Partition) handOver() *extensions.Handover {
 
 // rememberHandover handles the report of a former leader. The caller holds the group's lock.
 func (s *Service) rememberHandover(group string, h *extensions.Handover) {
-	k := sharestate.Key{Group: group, TopicID: h.TopicID, Partition: h.Partition}
+	k := deliverystate.Key{Group: group, TopicID: h.TopicID, Partition: h.Partition}
 	st := s.stripeOf(group)
 	if known, ok := st.handovers[k]; ok && known.LeaderEpoch >= h.LeaderEpoch {
 		return
@@ -79,7 +79,7 @@ func (s *Service) rememberHandover(group string, h *extensions.Handover) {
 
 // findPredecessor asks which leader has loaded the state last. It must be called before this leader reads the state.
 func (p *Partition) findPredecessor() {
-	p.service.States.ReadSummary(p.key, p.leader, func(state sharestate.State, err *kerr.Error) {
+	p.service.States.ReadSummary(p.key, p.leader, func(state deliverystate.State, err *kerr.Error) {
 		if err != nil || state.LeaderEpoch >= p.leader {
 			return
 		}
@@ -90,7 +90,7 @@ func (p *Partition) findPredecessor() {
 }
 
 // takeOver applies the report of the predecessor, if it has arrived and the partition is loaded.
-func (s *Service) takeOver(k sharestate.Key) {
+func (s *Service) takeOver(k deliverystate.Key) {
 	st := s.stripeOf(k.Group)
 	st.mu.Lock()
 	h, ok := st.handovers[k]

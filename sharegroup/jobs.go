@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/sharegroup/window"
@@ -46,7 +46,7 @@ func addUnseen(l *extensions.JobList, unseen *window.Unseen, read WaitingReader,
 
 // withLoaded calls f with the lock of a share partition whose load has ended, also if the group has no session. It calls
 // the result of f without the lock.
-func (s *Service) withLoaded(k sharestate.Key, leader ids.LeaderEpoch, f func(*Partition, *window.Settings) func()) {
+func (s *Service) withLoaded(k deliverystate.Key, leader ids.LeaderEpoch, f func(*Partition, *window.Settings) func()) {
 	p, settings := s.partition(k, leader, true), s.Settings(k.Group).Settings
 	var attempt func()
 	attempt = func() {
@@ -70,7 +70,7 @@ func (s *Service) withLoaded(k sharestate.Key, leader ids.LeaderEpoch, f func(*P
 }
 
 // Jobs answers a JobQuery. The parameter `leader` is the epoch in which this broker leads the partition.
-func (s *Service) Jobs(k sharestate.Key, leader ids.LeaderEpoch, limit int, read WaitingReader, done func(extensions.JobList, error)) {
+func (s *Service) Jobs(k deliverystate.Key, leader ids.LeaderEpoch, limit int, read WaitingReader, done func(extensions.JobList, error)) {
 	limit = min(limit, extensions.MaxJobs)
 	list := func(p *Partition, settings *window.Settings) func() {
 		var out extensions.JobList
@@ -88,7 +88,7 @@ func (s *Service) Jobs(k sharestate.Key, leader ids.LeaderEpoch, limit int, read
 		}
 		return func() { go search() } // the caller may be a callback of the persister
 	}
-	s.States.ReadSummary(k, leader, func(state sharestate.State, err *kerr.Error) {
+	s.States.ReadSummary(k, leader, func(state deliverystate.State, err *kerr.Error) {
 		switch {
 		case err != nil:
 			done(extensions.JobList{}, stateError(err))
@@ -101,7 +101,7 @@ func (s *Service) Jobs(k sharestate.Key, leader ids.LeaderEpoch, limit int, read
 }
 
 // ChangeJob carries out a JobChange with a valid action, and calls done when the change is stored.
-func (s *Service) ChangeJob(k sharestate.Key, leader ids.LeaderEpoch, c extensions.JobChange, read WaitingReader, done func(error)) {
+func (s *Service) ChangeJob(k deliverystate.Key, leader ids.LeaderEpoch, c extensions.JobChange, read WaitingReader, done func(error)) {
 	var inLog *window.Waiting
 	var unread error
 	if c.Offset >= 0 && s.Settings(k.Group).Schedule.On() {
@@ -112,7 +112,7 @@ func (s *Service) ChangeJob(k sharestate.Key, leader ids.LeaderEpoch, c extensio
 		}
 	}
 	s.withLoaded(k, leader, func(p *Partition, settings *window.Settings) func() {
-		var changes []sharestate.Batch
+		var changes []deliverystate.Batch
 		err := p.err
 		if err == nil && c.Action == extensions.SkipJob {
 			changes, err = p.window.Skip(c.Offset, inLog, settings)

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/sharegroup/window"
@@ -39,8 +39,8 @@ func (j *knownJob) is(other *extensions.LongJob) bool {
 	return j.TopicID == other.TopicID && j.Partition == other.Partition && j.Offset == other.Offset && j.Deliveries == other.Deliveries
 }
 
-func (j *knownJob) key(group string) sharestate.Key {
-	return sharestate.Key{Group: group, TopicID: j.TopicID, Partition: j.Partition}
+func (j *knownJob) key(group string) deliverystate.Key {
+	return deliverystate.Key{Group: group, TopicID: j.TopicID, Partition: j.Partition}
 }
 
 func (j *knownJob) lock(member string) window.LongLock {
@@ -92,7 +92,7 @@ func (s *Service) handOverLongJobs() {
 		}
 	})
 	list = slices.DeleteFunc(list, func(p extensions.Progress) bool {
-		_, _, leads := s.Led(sharestate.Key{Group: p.Group, TopicID: p.Job.TopicID, Partition: p.Job.Partition})
+		_, _, leads := s.Led(deliverystate.Key{Group: p.Group, TopicID: p.Job.TopicID, Partition: p.Job.Partition})
 		return !leads
 	})
 	if _, others := s.self(); len(list) > 0 && others > 0 {
@@ -144,7 +144,7 @@ func (s *Service) inheritLongJobs(name string, g *group, settings *Settings) {
 	if settings.JobMs == 0 {
 		return
 	}
-	byPartition := map[sharestate.Key][]window.LongLock{}
+	byPartition := map[deliverystate.Key][]window.LongLock{}
 	for member, j := range running {
 		byPartition[j.key(name)] = append(byPartition[j.key(name)], j.lock(member))
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregorbroker/gregor/groupcoord/claims"
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/internal/bubble"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -24,7 +24,7 @@ var errLoading = errors.New("the share partition is loading")
 // Partition is a share partition.
 type Partition struct {
 	service *Service
-	key     sharestate.Key
+	key     deliverystate.Key
 	leader  ids.LeaderEpoch
 
 	// changes is a counter. It increases by one when a member may acquire records that it could not
@@ -84,7 +84,7 @@ type LogPart struct {
 }
 
 // newPartition returns a share partition that begins to load. The caller holds the group's lock.
-func newPartition(s *Service, k sharestate.Key, leader ids.LeaderEpoch) *Partition {
+func newPartition(s *Service, k deliverystate.Key, leader ids.LeaderEpoch) *Partition {
 	p := &Partition{
 		service: s, key: k, leader: leader, counters: s.countersOf(k), err: errLoading,
 		timerAt: math.MaxInt64, refillAt: math.MaxInt64, unanswered: map[string]unansweredRecords{},
@@ -95,7 +95,7 @@ func newPartition(s *Service, k sharestate.Key, leader ids.LeaderEpoch) *Partiti
 	if settings.KeepsLocks() {
 		p.findPredecessor()
 	}
-	s.States.Read(k, leader, func(state sharestate.State, err *kerr.Error) {
+	s.States.Read(k, leader, func(state deliverystate.State, err *kerr.Error) {
 		if err != nil {
 			s.drop(p, stateError(err))
 			return
@@ -107,7 +107,7 @@ func newPartition(s *Service, k sharestate.Key, leader ids.LeaderEpoch) *Partiti
 
 // load makes the partition usable. It may read the log to find the first offset. It stores this offset before it
 // is used, because another load would choose a later one, and would skip the records in between.
-func (p *Partition) load(state *sharestate.State) {
+func (p *Partition) load(state *deliverystate.State) {
 	if state.StartOffset != ids.NoOffset {
 		p.loadClaims(state, 0)
 		return
@@ -117,7 +117,7 @@ func (p *Partition) load(state *sharestate.State) {
 		p.service.drop(p, err)
 		return
 	}
-	first := sharestate.Unread(start)
+	first := deliverystate.Unread(start)
 	first.StateEpoch, first.LeaderEpoch, state.StartOffset = state.StateEpoch, p.leader, start
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -134,13 +134,13 @@ func (p *Partition) load(state *sharestate.State) {
 }
 
 // open ends the load with a stored state and the claims of transactions.
-func (p *Partition) open(state *sharestate.State, claimed []claims.Claim) {
+func (p *Partition) open(state *deliverystate.State, claimed []claims.Claim) {
 	s := p.service.Settings(p.key.Group).Settings
 	p.mu.Lock()
 	if p.err == errLoading {
 		p.err, p.window, p.stateEpoch, p.storedStart = nil, window.New(state), state.StateEpoch, state.StartOffset
 		p.check.usedAt, p.storedEnd = p.service.Clock(), endOf(state)
-		p.sequence, p.numbered = state.Checkpoint.Sequence, state.Checkpoint != sharestate.Checkpoint{}
+		p.sequence, p.numbered = state.Checkpoint.Sequence, state.Checkpoint != deliverystate.Checkpoint{}
 		p.restoreClaims(claimed)
 		p.loadedAt, p.movedAt = p.check.usedAt, p.check.usedAt
 		p.window.Resume(&s, p.check.usedAt)
@@ -263,7 +263,7 @@ func (p *Partition) acquire(r *window.Request, s *window.Settings, from ids.Offs
 		return nil, false
 	}
 	truncated := p.truncate(records.LogStart)
-	var skipped []sharestate.Batch
+	var skipped []deliverystate.Batch
 	if from >= records.LogStart && len(records.Batches) > 0 && records.Schedule == s.Schedule {
 		moved = s.Schedule.On() && p.postpone(records.Batches, s, r.Now)
 		if !p.window.Busy() && !p.window.HasRetries() {
@@ -334,7 +334,7 @@ func (p *Partition) Acknowledge(member string, acks []window.Ack, done func(erro
 	if err == errLoading {
 		err = window.ErrRecordState // nothing was acquired since the election
 	}
-	var changes []sharestate.Batch
+	var changes []deliverystate.Batch
 	if err == nil {
 		changes, err = p.window.Acknowledge(member, acks, &s, p.service.Clock())
 	}
@@ -356,7 +356,7 @@ func (p *Partition) Acknowledge(member string, acks []window.Ack, done func(erro
 	}
 }
 
-func (p *Partition) stored(changes []sharestate.Batch, ok bool) {
+func (p *Partition) stored(changes []deliverystate.Batch, ok bool) {
 	s := p.service.Settings(p.key.Group).Settings
 	p.mu.Lock()
 	p.window.Stored(changes, ok, &s, p.service.Clock())
@@ -370,8 +370,8 @@ func (p *Partition) stored(changes []sharestate.Batch, ok bool) {
 }
 
 // store writes changes of the window to the coordinator. The caller holds p.mu, and p.err is nil.
-func (p *Partition) store(changes []sharestate.Batch, done func(error)) {
-	if slices.ContainsFunc(changes, func(b sharestate.Batch) bool { return b.DeliveryState != sharestate.Available }) {
+func (p *Partition) store(changes []deliverystate.Batch, done func(error)) {
+	if slices.ContainsFunc(changes, func(b deliverystate.Batch) bool { return b.DeliveryState != deliverystate.Available }) {
 		p.movedAt = p.service.Clock()
 	}
 	p.countGivenUp()
@@ -417,7 +417,7 @@ func (p *Partition) release(member string) {
 	p.mu.Lock()
 	delete(p.order.fetchedAt, member)
 	delete(p.unanswered, member)
-	var released []sharestate.Batch
+	var released []deliverystate.Batch
 	if p.err == nil {
 		if released = p.window.Release(member, &s, p.service.Clock()); len(released) > 0 {
 			p.watchDelays(&s)
@@ -451,7 +451,7 @@ func (p *Partition) expire() {
 	grace := p.service.graceOf(p.key.Group)
 	p.mu.Lock()
 	p.timerAt = math.MaxInt64
-	var expired []sharestate.Batch
+	var expired []deliverystate.Batch
 	var due bool
 	if p.err == nil {
 		var next int64

@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/sharegroup/window"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -64,7 +64,7 @@ func TestPartitionsOfOtherLeadersAreFreed(t *testing.T) {
 		s.leader.Partition(moved, 1)
 		synctest.Wait()
 		for range 2 {
-			s.leader.Resign(func(k sharestate.Key, _ ids.LeaderEpoch) bool { return k == kept })
+			s.leader.Resign(func(k deliverystate.Key, _ ids.LeaderEpoch) bool { return k == kept })
 		}
 		if s.leader.Known(moved) == nil {
 			t.Error("members cannot acknowledge the records that they have")
@@ -122,10 +122,10 @@ func TestDeadLettersAreWrittenInTurn(t *testing.T) {
 		if len(written) != 3 || written[0].First != 3 || written[1].First != 5 || written[2].First != 7 || finish != nil {
 			t.Errorf("written: %+v", written)
 		}
-		if got := s.states.records[3].DeliveryState; got != sharestate.Archived {
+		if got := s.states.records[3].DeliveryState; got != deliverystate.Archived {
 			t.Errorf("record 3 has the state %d", got)
 		}
-		if got := s.states.records[7].DeliveryState; got != sharestate.Archiving {
+		if got := s.states.records[7].DeliveryState; got != deliverystate.Archiving {
 			t.Errorf("record 7 has the state %d, so that no leader writes it", got)
 		}
 	})

@@ -1,7 +1,7 @@
 package sharegroup
 
 import (
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/sharegroup/window"
 )
 
@@ -47,7 +47,7 @@ func (p *Partition) unpark(s *window.Settings) (work window.Refill) {
 }
 
 // readTimes gives the window the times from the start of a range on, and reports whether the log had any of its offsets.
-func (p *Partition) readTimes(r sharestate.Range, s *window.Settings, log KeyReader) (moved bool, err error) {
+func (p *Partition) readTimes(r deliverystate.Range, s *window.Settings, log KeyReader) (moved bool, err error) {
 	if r.From >= r.To {
 		return false, nil
 	}
@@ -76,7 +76,7 @@ func (p *Partition) wakeAt(ms int64) {
 	p.setTimer(ms)
 }
 
-// nextSequence returns a sharestate.Checkpoint.Sequence above a stored one. All partitions share the counter, so that it is
+// nextSequence returns a deliverystate.Checkpoint.Sequence above a stored one. All partitions share the counter, so that it is
 // also above the late writes of a Partition that was dropped.
 func (s *Service) nextSequence(stored int64) int64 {
 	for {

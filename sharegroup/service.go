@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregorbroker/gregor/groupcoord/claims"
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/internal/fair"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/protocol/jobformat"
@@ -17,29 +17,29 @@ import (
 
 // Options are the dependencies of a Service.
 type Options struct {
-	States   sharestate.Persister
+	States   deliverystate.Persister
 	Settings func(group string) Settings // the group's current settings
 	// Coordinators asks the coordinator of a group for its claims. It is nil if no group has ever had transactions.
 	Coordinators claims.Send
 	// StartOffset returns the first offset for a group that has not read from the partition yet
 	// (share.auto.offset.reset).
-	StartOffset func(sharestate.Key, ids.LeaderEpoch) (ids.Offset, error)
+	StartOffset func(deliverystate.Key, ids.LeaderEpoch) (ids.Offset, error)
 	// WriteDeadLetters makes one attempt to write records to the dead-letter topic of a group. It returns at
 	// once, and calls the function `done` later on another goroutine. It is nil if there are no dead-letter topics.
 	WriteDeadLetters func(w LetterWrite, done func(LetterResult))
 	// Changed is called when one of the members that wait for records of a partition must try again.
-	Changed func(sharestate.Key)
+	Changed func(deliverystate.Key)
 	// Deleted is called when the log has lost `count` unfinished offsets within a range. It may be nil.
-	Deleted func(k sharestate.Key, within window.Range, count int64)
+	Deleted func(k deliverystate.Key, within window.Range, count int64)
 	// Discarded is called for some of the records that the broker gives up in a group without dead letters. It may be nil.
-	Discarded func(sharestate.Key, ids.Offset, jobformat.Cause)
+	Discarded func(deliverystate.Key, ids.Offset, jobformat.Cause)
 	Peers     Peers // nil if there are no other brokers, and no group coordinator
 	// Preferred returns the replica to which the controller will move the leadership once it is in sync, or NoNode.
 	// KeptTopicsChanged is called when Drain.KeptTopics has another result. Both may be nil.
-	Preferred         func(sharestate.Key) (_ ids.NodeID, inSync bool)
+	Preferred         func(deliverystate.Key) (_ ids.NodeID, inSync bool)
 	KeptTopicsChanged func()
 	// Led returns the leader epoch and the high watermark of a partition, if this broker leads it.
-	Led         func(sharestate.Key) (_ ids.LeaderEpoch, end ids.Offset, leads bool)
+	Led         func(deliverystate.Key) (_ ids.LeaderEpoch, end ids.Offset, leads bool)
 	Now         func() time.Time // the system time, which the timestamps of records have
 	ExpiryTime  func() int64     // ms since 1970; jobs become too old by this time, which is earlier than Now while the clocks are in doubt
 	Clock       func() int64     // ms
@@ -98,11 +98,11 @@ func New(o Options) *Service {
 // Partition returns the share partition of the key k. The parameter `leader` is the epoch in which
 // this broker leads the partition. If the share partition is new, it begins to load. The result is nil
 // if the group has no session.
-func (s *Service) Partition(k sharestate.Key, leader ids.LeaderEpoch) *Partition {
+func (s *Service) Partition(k deliverystate.Key, leader ids.LeaderEpoch) *Partition {
 	return s.partition(k, leader, false)
 }
 
-func (s *Service) partition(k sharestate.Key, leader ids.LeaderEpoch, withoutSession bool) *Partition {
+func (s *Service) partition(k deliverystate.Key, leader ids.LeaderEpoch, withoutSession bool) *Partition {
 	tp := ids.TopicIDPartition{Topic: k.TopicID, Partition: k.Partition}
 	st := s.stripeOf(k.Group)
 	st.mu.Lock()
@@ -136,7 +136,7 @@ func (s *Service) partition(k sharestate.Key, leader ids.LeaderEpoch, withoutSes
 }
 
 // Known returns a share partition if a member has fetched from it, and nil otherwise.
-func (s *Service) Known(k sharestate.Key) *Partition {
+func (s *Service) Known(k deliverystate.Key) *Partition {
 	st := s.stripeOf(k.Group)
 	st.mu.Lock()
 	defer st.mu.Unlock()
@@ -150,8 +150,8 @@ func (s *Service) Known(k sharestate.Key) *Partition {
 // when its locks have expired. Until then, members may acknowledge its records. Such an
 // acknowledgement takes effect only if the new leader has not read the state yet. For ids.NoEpoch, leads()
 // reports whether this broker is the leader in any epoch.
-func (s *Service) Resign(leads func(sharestate.Key, ids.LeaderEpoch) bool) {
-	s.forgetCounters(func(k sharestate.Key) bool { return !leads(k, ids.NoEpoch) })
+func (s *Service) Resign(leads func(deliverystate.Key, ids.LeaderEpoch) bool) {
+	s.forgetCounters(func(k deliverystate.Key) bool { return !leads(k, ids.NoEpoch) })
 	var resigned []*Partition
 	for _, p := range s.all() {
 		if !leads(p.key, p.leader) && !p.resigned.Swap(true) {
@@ -172,7 +172,7 @@ func (s *Service) Stop() {
 	for _, p := range s.all() {
 		s.drop(p, kerr.NotLeaderForPartition)
 	}
-	s.forgetCounters(func(sharestate.Key) bool { return true })
+	s.forgetCounters(func(deliverystate.Key) bool { return true })
 }
 
 // all returns the share partitions of all groups.

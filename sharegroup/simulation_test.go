@@ -8,13 +8,13 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/sharegroup/window"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-var testKey = sharestate.Key{Group: "g", TopicID: ids.TopicID{1}}
+var testKey = deliverystate.Key{Group: "g", TopicID: ids.TopicID{1}}
 
 // testConn is the connection of a member.
 type testConn struct {
@@ -94,7 +94,7 @@ func (s *simulation) elect() {
 	defer s.mu.Unlock()
 	s.epoch++
 	s.leader = New(Options{
-		States: s.states, Settings: s.settings, Changed: func(sharestate.Key) {}, MaxSessions: 100,
+		States: s.states, Settings: s.settings, Changed: func(deliverystate.Key) {}, MaxSessions: 100,
 		Clock: func() int64 { return time.Now().UnixMilli() }, WriteDeadLetters: s.writeDeadLetters,
 	})
 }

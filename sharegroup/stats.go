@@ -3,7 +3,7 @@ package sharegroup
 import (
 	"maps"
 
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/sharegroup/window"
 )
@@ -11,7 +11,7 @@ import (
 // Each calls the function f for every share partition that members read from this broker, and for those that
 // only have counters.
 func (s *Service) Each(f func(extensions.ShareStats)) {
-	rest := map[sharestate.Key]*counters{}
+	rest := map[deliverystate.Key]*counters{}
 	s.eachStripe(func(st *stripe) { maps.Copy(rest, st.counters) })
 	for _, p := range s.all() {
 		if x, ok := p.stats(); ok {

@@ -3,7 +3,7 @@ package sharegroup
 import (
 	"hash/maphash"
 
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/internal/bubble"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 )
@@ -20,16 +20,16 @@ type stripe struct {
 	// while a Partition or another stripe is locked.
 	mu        bubble.Mutex
 	groups    map[string]*group
-	counters  map[sharestate.Key]*counters
+	counters  map[deliverystate.Key]*counters
 	turns     map[extensions.Member]*turn
-	handovers map[sharestate.Key]knownHandover
+	handovers map[deliverystate.Key]knownHandover
 }
 
 func (st *stripe) init() {
 	st.groups = map[string]*group{}
-	st.counters = map[sharestate.Key]*counters{}
+	st.counters = map[deliverystate.Key]*counters{}
 	st.turns = map[extensions.Member]*turn{}
-	st.handovers = map[sharestate.Key]knownHandover{}
+	st.handovers = map[deliverystate.Key]knownHandover{}
 }
 
 func (s *Service) stripeOf(group string) *stripe {

@@ -1,7 +1,7 @@
 package api
 
 import (
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -25,7 +25,7 @@ func newInitializeShareGroupState(all ShareStates, access *Authorizer) Handle {
 		}
 		for i := range resp.Topics {
 			for j, p := range req.Topics[i].Partitions {
-				k := sharestate.Key{Group: req.GroupID, TopicID: req.Topics[i].TopicID, Partition: p.Partition}
+				k := deliverystate.Key{Group: req.GroupID, TopicID: req.Topics[i].TopicID, Partition: p.Partition}
 				out := &resp.Topics[i].Partitions[j]
 				out.Default()
 				out.Partition = p.Partition

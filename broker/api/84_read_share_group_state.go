@@ -4,7 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
@@ -26,16 +26,16 @@ func newReadShareGroupState(all ShareStates, access *Authorizer) Handle {
 		}
 		for i := range resp.Topics {
 			for j, p := range req.Topics[i].Partitions {
-				k := sharestate.Key{Group: req.GroupID, TopicID: req.Topics[i].TopicID, Partition: p.Partition}
+				k := deliverystate.Key{Group: req.GroupID, TopicID: req.Topics[i].TopicID, Partition: p.Partition}
 				out := &resp.Topics[i].Partitions[j]
 				out.Default()
 				out.Partition = p.Partition
 				g.add()
-				states.Read(k, ids.LeaderEpoch(p.LeaderEpoch), func(s sharestate.State, err *kerr.Error) {
+				states.Read(k, ids.LeaderEpoch(p.LeaderEpoch), func(s deliverystate.State, err *kerr.Error) {
 					if out.ErrorCode, out.ErrorMessage = codeAndMessage(err); err == nil {
 						out.StateEpoch, out.StartOffset, out.StateBatches = s.StateEpoch, int64(s.StartOffset), readBatches(s.Batches)
-						if s.Checkpoint != (sharestate.Checkpoint{}) {
-							sharestate.CheckpointTag.Set(&out.UnknownTags, s.Checkpoint)
+						if s.Checkpoint != (deliverystate.Checkpoint{}) {
+							deliverystate.CheckpointTag.Set(&out.UnknownTags, s.Checkpoint)
 						}
 					}
 					g.done()
@@ -46,7 +46,7 @@ func newReadShareGroupState(all ShareStates, access *Authorizer) Handle {
 	})
 }
 
-func readBatches(list []sharestate.Batch) []kmsg.ReadShareGroupStateResponseTopicPartitionStateBatch {
+func readBatches(list []deliverystate.Batch) []kmsg.ReadShareGroupStateResponseTopicPartitionStateBatch {
 	out := make([]kmsg.ReadShareGroupStateResponseTopicPartitionStateBatch, len(list))
 	for i, b := range list {
 		out[i].FirstOffset, out[i].LastOffset = int64(b.First), int64(b.Last)

@@ -4,7 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
@@ -28,13 +28,13 @@ func newWriteShareGroupState(all ShareStates, access *Authorizer) Handle {
 		}
 		for i := range resp.Topics {
 			for j, p := range req.Topics[i].Partitions {
-				k := sharestate.Key{Group: req.GroupID, TopicID: req.Topics[i].TopicID, Partition: p.Partition}
+				k := deliverystate.Key{Group: req.GroupID, TopicID: req.Topics[i].TopicID, Partition: p.Partition}
 				out := &resp.Topics[i].Partitions[j]
 				out.Default()
 				out.Partition = p.Partition
 				g.add()
-				checkpoint, _ := sharestate.CheckpointTag.Get(&p.UnknownTags)
-				s := sharestate.State{StateEpoch: p.StateEpoch, LeaderEpoch: ids.LeaderEpoch(p.LeaderEpoch), StartOffset: ids.Offset(p.StartOffset),
+				checkpoint, _ := deliverystate.CheckpointTag.Get(&p.UnknownTags)
+				s := deliverystate.State{StateEpoch: p.StateEpoch, LeaderEpoch: ids.LeaderEpoch(p.LeaderEpoch), StartOffset: ids.Offset(p.StartOffset),
 					DeliveryCompleteCount: p.DeliveryCompleteCount, Batches: writtenBatches(p.StateBatches), Checkpoint: checkpoint}
 				states.Write(k, s, func(err *kerr.Error) {
 					out.ErrorCode, out.ErrorMessage = codeAndMessage(err)
@@ -46,11 +46,11 @@ func newWriteShareGroupState(all ShareStates, access *Authorizer) Handle {
 	})
 }
 
-func writtenBatches(list []kmsg.WriteShareGroupStateRequestTopicPartitionStateBatch) []sharestate.Batch {
-	out := make([]sharestate.Batch, len(list))
+func writtenBatches(list []kmsg.WriteShareGroupStateRequestTopicPartitionStateBatch) []deliverystate.Batch {
+	out := make([]deliverystate.Batch, len(list))
 	for i, b := range list {
-		out[i] = sharestate.Batch{First: ids.Offset(b.FirstOffset), Last: ids.Offset(b.LastOffset),
-			DeliveryState: sharestate.DeliveryState(b.DeliveryState), DeliveryCount: b.DeliveryCount}
+		out[i] = deliverystate.Batch{First: ids.Offset(b.FirstOffset), Last: ids.Offset(b.LastOffset),
+			DeliveryState: deliverystate.DeliveryState(b.DeliveryState), DeliveryCount: b.DeliveryCount}
 	}
 	return out
 }

@@ -4,7 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
@@ -19,7 +19,7 @@ func newReadShareGroupStateSummary(parts Parts) Handle {
 	})
 }
 
-func readSummaries(c *conn.Call, req *kmsg.ReadShareGroupStateSummaryRequest, states sharestate.Persister) {
+func readSummaries(c *conn.Call, req *kmsg.ReadShareGroupStateSummaryRequest, states deliverystate.Persister) {
 	resp := req.ResponseKind().(*kmsg.ReadShareGroupStateSummaryResponse)
 	g := gatherShareStates(c, resp)
 	for _, t := range req.Topics {
@@ -33,12 +33,12 @@ func readSummaries(c *conn.Call, req *kmsg.ReadShareGroupStateSummaryRequest, st
 	}
 	for i := range resp.Topics {
 		for j, p := range req.Topics[i].Partitions {
-			k := sharestate.Key{Group: req.GroupID, TopicID: req.Topics[i].TopicID, Partition: p.Partition}
+			k := deliverystate.Key{Group: req.GroupID, TopicID: req.Topics[i].TopicID, Partition: p.Partition}
 			out := &resp.Topics[i].Partitions[j]
 			out.Default()
 			out.Partition = p.Partition
 			g.add()
-			states.ReadSummary(k, ids.LeaderEpoch(p.LeaderEpoch), func(s sharestate.State, err *kerr.Error) {
+			states.ReadSummary(k, ids.LeaderEpoch(p.LeaderEpoch), func(s deliverystate.State, err *kerr.Error) {
 				if out.ErrorCode, out.ErrorMessage = codeAndMessage(err); err == nil {
 					out.StateEpoch, out.LeaderEpoch = s.StateEpoch, int32(s.LeaderEpoch)
 					out.StartOffset, out.DeliveryCompleteCount = int64(s.StartOffset), s.DeliveryCompleteCount

@@ -4,7 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/broker/replica/authority"
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 )
 
@@ -23,7 +23,7 @@ func resumeDeadLetters(parts *Parts, req *kmsg.ReadShareGroupStateSummaryRequest
 				continue
 			}
 			if epoch := part.Leader().Epoch; part.May(authority.Lead, epoch) == nil {
-				parts.ShareGroups.Resume(sharestate.Key{Group: req.GroupID, TopicID: t.TopicID, Partition: p.Partition}, epoch)
+				parts.ShareGroups.Resume(deliverystate.Key{Group: req.GroupID, TopicID: t.TopicID, Partition: p.Partition}, epoch)
 			}
 		}
 	}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/gregorbroker/gregor/broker/replica"
 	"github.com/gregorbroker/gregor/broker/replica/authority"
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -68,7 +68,7 @@ func (h *shareFetch) acknowledge(access *access, group, member string, list []*s
 		if a.err != nil || len(a.batches) == 0 {
 			continue
 		}
-		p, err := h.acknowledgeable(access, sharestate.Key{Group: group, TopicID: a.Topic, Partition: a.Partition})
+		p, err := h.acknowledgeable(access, deliverystate.Key{Group: group, TopicID: a.Topic, Partition: a.Partition})
 		if err != nil {
 			a.err = err
 			continue
@@ -103,7 +103,7 @@ func (h *shareFetch) mayBeReplaced(tp ids.TopicIDPartition) func() bool {
 // has lost the leadership still accepts acknowledgements until the new leader has read the partition's
 // state. In a group with transactions, the new leader also accepts those for claimed and accepted records, and in a
 // group with an order those for locked records.
-func (h *shareFetch) acknowledgeable(access *access, k sharestate.Key) (*sharegroup.Partition, error) {
+func (h *shareFetch) acknowledgeable(access *access, k deliverystate.Key) (*sharegroup.Partition, error) {
 	t := h.replicas.Image().Topics.ByID(k.TopicID)
 	if t == nil {
 		return nil, replica.ErrUnknownTopicID
@@ -124,7 +124,7 @@ func (h *shareFetch) acknowledgeable(access *access, k sharestate.Key) (*sharegr
 }
 
 // loadIfLeader begins to load a share partition for the current leader epoch, unless it is loaded.
-func (h *shareFetch) loadIfLeader(k sharestate.Key) {
+func (h *shareFetch) loadIfLeader(k deliverystate.Key) {
 	if p, err := h.replicas.GetByID(k.TopicID, k.Partition); err == nil {
 		if epoch := p.Leader().Epoch; p.May(authority.Lead, epoch) == nil {
 			h.groups.Partition(k, epoch)

@@ -9,7 +9,7 @@ import (
 
 	"github.com/gregorbroker/gregor/broker/replica"
 	"github.com/gregorbroker/gregor/broker/replica/authority"
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/sharegroup"
@@ -38,17 +38,17 @@ func serveJobCalls(p *Parts) {
 }
 
 // ledShare returns the key and the leader epoch of a share partition that this broker leads.
-func ledShare(p *Parts, group, topic string, partition int32) (sharestate.Key, ids.LeaderEpoch, error) {
+func ledShare(p *Parts, group, topic string, partition int32) (deliverystate.Key, ids.LeaderEpoch, error) {
 	part, err := p.Replicas.Get(ids.TopicPartition{Topic: topic, Partition: partition})
 	if err != nil {
-		return sharestate.Key{}, ids.NoEpoch, err
+		return deliverystate.Key{}, ids.NoEpoch, err
 	}
 	epoch := part.Leader().Epoch
-	return sharestate.Key{Group: group, TopicID: part.TopicID(), Partition: partition}, epoch, part.May(authority.Lead, epoch)
+	return deliverystate.Key{Group: group, TopicID: part.TopicID(), Partition: partition}, epoch, part.May(authority.Lead, epoch)
 }
 
 // waitingReader returns the reader with which an operator finds the scheduled jobs that no fetch has read.
-func waitingReader(p *Parts, k sharestate.Key, epoch ids.LeaderEpoch) sharegroup.WaitingReader {
+func waitingReader(p *Parts, k deliverystate.Key, epoch ids.LeaderEpoch) sharegroup.WaitingReader {
 	return func(from, to ids.Offset) (records []window.Waiting, next ids.Offset, err error) {
 		log := sharePart{options: replica.ReadOptions{CurrentEpoch: epoch, LastFetchedEpoch: ids.NoEpoch, Remote: true}}
 		defer log.releaseKeys()

@@ -9,7 +9,7 @@ import (
 	"github.com/gregorbroker/gregor/broker/replica"
 	"github.com/gregorbroker/gregor/broker/replica/authority"
 	"github.com/gregorbroker/gregor/broker/wait"
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/internal/fair"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/sharegroup"
@@ -70,7 +70,7 @@ func (f *shareFetchCall) find() {
 		if f.settings.ReadCommitted {
 			p.options.Isolation = replica.Committed
 		}
-		p.share = f.h.groups.Partition(sharestate.Key{Group: f.group, TopicID: p.Topic, Partition: p.Partition}, epoch)
+		p.share = f.h.groups.Partition(deliverystate.Key{Group: f.group, TopicID: p.Topic, Partition: p.Partition}, epoch)
 		if p.share == nil {
 			p.err = sharegroup.ErrSessionNotFound // another request has closed the session in the meantime
 			continue

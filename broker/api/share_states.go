@@ -3,7 +3,7 @@ package api
 import (
 	"sync/atomic"
 
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -42,12 +42,12 @@ func codeAndMessage(err *kerr.Error) (int16, *string) {
 
 // ShareStates is the share-state coordinator of this broker.
 type ShareStates interface {
-	For(conn.Arrival) sharestate.Persister
+	For(conn.Arrival) deliverystate.Persister
 }
 
 // shareStatesFor returns the coordinator if the client may act as a broker; no quota applies to
 // its request. For other clients it returns a persister that refuses every request.
-func shareStatesFor(c *conn.Call, all ShareStates, access *Authorizer) sharestate.Persister {
+func shareStatesFor(c *conn.Call, all ShareStates, access *Authorizer) deliverystate.Persister {
 	if a := access.of(c); a.cluster(opClusterAction) {
 		c.Exempt = true
 		return all.For(c.Arrival())
@@ -55,25 +55,25 @@ func shareStatesFor(c *conn.Call, all ShareStates, access *Authorizer) sharestat
 	return refusedShareStates{}
 }
 
-// refusedShareStates implements sharestate.Persister for clients without permission.
+// refusedShareStates implements deliverystate.Persister for clients without permission.
 type refusedShareStates struct{}
 
-func (refusedShareStates) Initialize(_ sharestate.Key, _ int32, _ ids.Offset, done func(*kerr.Error)) {
+func (refusedShareStates) Initialize(_ deliverystate.Key, _ int32, _ ids.Offset, done func(*kerr.Error)) {
 	done(kerr.ClusterAuthorizationFailed)
 }
 
-func (refusedShareStates) Read(_ sharestate.Key, _ ids.LeaderEpoch, done func(sharestate.State, *kerr.Error)) {
-	done(sharestate.State{}, kerr.ClusterAuthorizationFailed)
+func (refusedShareStates) Read(_ deliverystate.Key, _ ids.LeaderEpoch, done func(deliverystate.State, *kerr.Error)) {
+	done(deliverystate.State{}, kerr.ClusterAuthorizationFailed)
 }
 
-func (refusedShareStates) Write(_ sharestate.Key, _ sharestate.State, done func(*kerr.Error)) {
+func (refusedShareStates) Write(_ deliverystate.Key, _ deliverystate.State, done func(*kerr.Error)) {
 	done(kerr.ClusterAuthorizationFailed)
 }
 
-func (refusedShareStates) Delete(_ sharestate.Key, done func(*kerr.Error)) {
+func (refusedShareStates) Delete(_ deliverystate.Key, done func(*kerr.Error)) {
 	done(kerr.ClusterAuthorizationFailed)
 }
 
-func (refusedShareStates) ReadSummary(_ sharestate.Key, _ ids.LeaderEpoch, done func(sharestate.State, *kerr.Error)) {
-	done(sharestate.State{}, kerr.ClusterAuthorizationFailed)
+func (refusedShareStates) ReadSummary(_ deliverystate.Key, _ ids.LeaderEpoch, done func(deliverystate.State, *kerr.Error)) {
+	done(deliverystate.State{}, kerr.ClusterAuthorizationFailed)
 }

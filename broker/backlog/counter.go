@@ -20,7 +20,7 @@ import (
 	"time"
 
 	"github.com/gregorbroker/gregor/broker/replica"
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/sharegroup/window"
@@ -48,7 +48,7 @@ var (
 
 // Query asks for the number of records in a backlog.
 type Query struct {
-	sharestate.Backlog
+	deliverystate.Backlog
 	ReadCommitted bool
 	Schedule      window.Schedule
 	NowMs         int64 // for the Schedule
@@ -79,7 +79,7 @@ type Counter struct {
 	replicas *replica.Manager
 
 	mu      sync.Mutex
-	known   map[sharestate.Key]counted
+	known   map[deliverystate.Key]counted
 	sweptAt time.Time
 }
 
@@ -94,7 +94,7 @@ type counted struct {
 
 // NewCounter returns a Counter.
 func NewCounter(replicas *replica.Manager) *Counter {
-	return &Counter{replicas: replicas, known: map[sharestate.Key]counted{}}
+	return &Counter{replicas: replicas, known: map[deliverystate.Key]counted{}}
 }
 
 // Count returns a result for each query.
@@ -107,7 +107,7 @@ func (c *Counter) Count(queries []Query) []Result {
 	defer c.mu.Unlock()
 	if time.Since(c.sweptAt) > keepUnused {
 		c.sweptAt = time.Now()
-		maps.DeleteFunc(c.known, func(_ sharestate.Key, x counted) bool { return time.Since(x.usedAt) > keepUnused })
+		maps.DeleteFunc(c.known, func(_ deliverystate.Key, x counted) bool { return time.Since(x.usedAt) > keepUnused })
 	}
 	return out
 }
@@ -152,7 +152,7 @@ func (c *Counter) countOne(q *Query, steps int) Result {
 }
 
 // firstRecord returns the first offset in the ranges that may have a record, or `end`. The spans are the result of count.
-func firstRecord(counted spans, ranges []sharestate.Range, end ids.Offset) ids.Offset {
+func firstRecord(counted spans, ranges []deliverystate.Range, end ids.Offset) ids.Offset {
 	for _, r := range ranges {
 		for ; len(counted) > 0 && counted[0].from <= r.From && counted[0].empty(); counted = counted[1:] {
 			r.From = max(r.From, counted[0].to)
@@ -165,7 +165,7 @@ func firstRecord(counted spans, ranges []sharestate.Range, end ids.Offset) ids.O
 }
 
 // clip returns the parts of sorted ranges in [from, to).
-func clip(ranges []sharestate.Range, from, to ids.Offset) (out []sharestate.Range) {
+func clip(ranges []deliverystate.Range, from, to ids.Offset) (out []deliverystate.Range) {
 	for _, r := range ranges {
 		if r.From, r.To = max(r.From, from), min(r.To, to); r.From < r.To {
 			out, from = append(out, r), r.To

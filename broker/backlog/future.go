@@ -2,7 +2,7 @@ package backlog
 
 import (
 	"github.com/gregorbroker/gregor/broker/replica"
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -22,7 +22,7 @@ type future struct {
 	schedule    window.Schedule
 	retentionMs int64
 	epoch       int32
-	mark        sharestate.Due
+	mark        deliverystate.Due
 	ranges      []dueRange // the waiting records that are not in timed, by offset
 	timed       timed
 	expiring    timed      // those of timed that wait longer than the retention
@@ -30,7 +30,7 @@ type future struct {
 }
 
 type dueRange struct {
-	sharestate.Range
+	deliverystate.Range
 	dueMs   int64 // rounded down to seconds, so that neighbouring records share a range
 	expires bool  // the records wait longer than the retention
 }
@@ -95,7 +95,7 @@ func (f *future) addRecord(r *batch.Record, q *Query, ranges *rangeCursor) bool 
 	if isTimed && f.schedule.ByHeader {
 		return true
 	}
-	next := dueRange{sharestate.Range{From: r.Offset, To: r.Offset + 1}, due - due%1000, expires}
+	next := dueRange{deliverystate.Range{From: r.Offset, To: r.Offset + 1}, due - due%1000, expires}
 	switch n := len(f.ranges); {
 	case next.dueMs <= q.NowMs:
 	case n > 0 && f.ranges[n-1].To == r.Offset && f.ranges[n-1].dueMs == next.dueMs && f.ranges[n-1].expires == expires:
@@ -111,7 +111,7 @@ func (f *future) addRecord(r *batch.Record, q *Query, ranges *rangeCursor) bool 
 // examine returns what must be added to the number of records in `counted`, which is a part of `ranges`. Records in it that
 // are not due are subtracted. Due records outside it are added if the checkpoint says that they are unfinished. The
 // outlook's first offset is only that of the records with a time in their header.
-func (f future) examine(q *Query, ranges, counted []sharestate.Range) (correction int64, o extensions.Outlook) {
+func (f future) examine(q *Query, ranges, counted []deliverystate.Range) (correction int64, o extensions.Outlook) {
 	waiting, expiring := f.within(counted)
 	c := f.timed.tally(q, ranges, counted)
 	o = extensions.Outlook{First: c.first, Scheduled: waiting + c.waiting}
@@ -120,7 +120,7 @@ func (f future) examine(q *Query, ranges, counted []sharestate.Range) (correctio
 }
 
 // within counts the records of f.ranges in sorted ranges, and those of them that expire.
-func (f future) within(ranges []sharestate.Range) (all, expiring int64) {
+func (f future) within(ranges []deliverystate.Range) (all, expiring int64) {
 	for own := f.ranges; len(own) > 0 && len(ranges) > 0; {
 		n := int64(max(0, min(own[0].To, ranges[0].To)-max(own[0].From, ranges[0].From)))
 		all += n

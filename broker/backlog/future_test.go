@@ -3,7 +3,7 @@ package backlog
 import (
 	"testing"
 
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/sharegroup/window"
 	"github.com/gregorbroker/gregor/tests/rig/allocations"
@@ -18,7 +18,7 @@ func TestScheduledJobsAreCountedWithoutDecompressingWhole(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f, all := future{schedule: window.Schedule{DelayMs: 1000}}, []sharestate.Range{{To: 2}}
+	f, all := future{schedule: window.Schedule{DelayMs: 1000}}, []deliverystate.Range{{To: 2}}
 	allocations.Below(t, size, func() { f.add(nil, v, &Query{NowMs: 5000}, new(rangeCursor(all))) })
 	if waiting, _ := f.within(all); waiting != 1 {
 		t.Errorf("%d jobs wait, want 1", waiting)

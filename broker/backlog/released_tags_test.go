@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/groupcoord/claims"
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 )
 
@@ -34,7 +34,7 @@ func TestBoundPayloadsKeepTheirBytes(t *testing.T) {
 	keeps(t, claims.RequestTag, 1000004,
 		unhex("01026701000000000000000000000000000002000000030000000000000004000000050200000000000000060000000000000007"))
 	keeps(t, claims.ReplyTag, 1000004, unhex("0100000008020000000000000004000000050200000000000000060000000000000007"))
-	keeps(t, sharestate.CheckpointTag, 1000009, unhex("0000000000000001000000000000000200000000000000030000000000000004"))
+	keeps(t, deliverystate.CheckpointTag, 1000009, unhex("0000000000000001000000000000000200000000000000030000000000000004"))
 	keeps(t, QueriesTag, 1000020, `[{"Group":"g","TopicID":[1,0,0,0,0,0,0,0,0,0,0,0,0,0,0,2],"Partition":3,"Ranges":[{"f":4,"t":5}],`+
 		`"Implied":{"Sequence":1,"End":2,"Mark":{"Ms":3,"Offset":4}},"Listed":[{"f":6,"t":7}],"Epoch":8,"ReadCommitted":true,`+
 		`"Schedule":{"DelayMs":9,"ByHeader":true},"NowMs":10}]`)

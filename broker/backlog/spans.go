@@ -1,7 +1,7 @@
 package backlog
 
 import (
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -47,7 +47,7 @@ type scanFunc func(from, to ids.Offset, yield func(batch span))
 
 // count returns an upper bound for the records in the ranges, and the spans for the next call. It scans only the
 // offsets that the known spans do not cover. An offset that was never scanned counts as a record.
-func count(known spans, ranges []sharestate.Range, scan scanFunc) (records int64, next spans) {
+func count(known spans, ranges []deliverystate.Range, scan scanFunc) (records int64, next spans) {
 	for _, r := range ranges {
 		at := r.From
 		scanUpTo := func(to ids.Offset) {

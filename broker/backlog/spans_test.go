@@ -6,7 +6,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -39,7 +39,7 @@ func (l *modelLog) scan(steps int) scanFunc {
 	}
 }
 
-func (l *modelLog) backlog() (ranges []sharestate.Range, records int64) {
+func (l *modelLog) backlog() (ranges []deliverystate.Range, records int64) {
 	for i, finished := range l.finished {
 		if finished {
 			continue
@@ -50,7 +50,7 @@ func (l *modelLog) backlog() (ranges []sharestate.Range, records int64) {
 		if n := len(ranges); n > 0 && ranges[n-1].To == ids.Offset(i) {
 			ranges[n-1].To++
 		} else {
-			ranges = append(ranges, sharestate.Range{From: ids.Offset(i), To: ids.Offset(i + 1)})
+			ranges = append(ranges, deliverystate.Range{From: ids.Offset(i), To: ids.Offset(i + 1)})
 		}
 	}
 	return ranges, records
@@ -90,7 +90,7 @@ func TestCountFollowsTheModel(t *testing.T) {
 func TestCountOfACompactedBatch(t *testing.T) {
 	scan := func(_, _ ids.Offset, yield func(span)) { yield(span{0, 10, 3}) }
 	for from, want := range map[ids.Offset]int64{0: 3, 5: 3, 8: 2} {
-		if got, _ := count(nil, []sharestate.Range{{From: from, To: 10}}, scan); got != want {
+		if got, _ := count(nil, []deliverystate.Range{{From: from, To: 10}}, scan); got != want {
 			t.Errorf("from offset %d: at most %d records, want %d", from, got, want)
 		}
 	}

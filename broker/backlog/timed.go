@@ -4,7 +4,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/sharegroup/window"
 )
@@ -18,12 +18,12 @@ const (
 // timed has the records with a time in their header that may be unfinished, by offset. Concurrent counts share its
 // pages, so only the last one of a result of pruned may be changed.
 type timed struct {
-	pages [][]sharestate.Due
+	pages [][]deliverystate.Due
 	count int
 }
 
 // rangeCursor searches sorted ranges for increasing offsets.
-type rangeCursor []sharestate.Range
+type rangeCursor []deliverystate.Range
 
 func (c *rangeCursor) contains(off ids.Offset) bool {
 	for len(*c) > 0 && (*c)[0].To <= off {
@@ -33,13 +33,13 @@ func (c *rangeCursor) contains(off ids.Offset) bool {
 }
 
 // needsTime reports whether this count or a later one may depend on the time of a record.
-func (q *Query) needsTime(d sharestate.Due, ranges *rangeCursor) bool {
+func (q *Query) needsTime(d deliverystate.Due, ranges *rangeCursor) bool {
 	return (d.Ms > q.NowMs || d.After(q.Implied.Mark)) && ranges.contains(d.Offset)
 }
 
 // pruned returns a copy without most of the records that are no longer needed.
 func (t timed) pruned(q *Query, ranges rangeCursor) (out timed) {
-	var kept []sharestate.Due
+	var kept []deliverystate.Due
 	for i, page := range t.pages {
 		kept = kept[:0]
 		for _, d := range page {
@@ -59,7 +59,7 @@ func (t timed) pruned(q *Query, ranges rangeCursor) (out timed) {
 	return out
 }
 
-func (t *timed) add(d sharestate.Due) {
+func (t *timed) add(d deliverystate.Due) {
 	if n := len(t.pages); n == 0 || len(t.pages[n-1]) == timedPage {
 		t.pages = append(t.pages, nil)
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/gregorbroker/gregor/broker/replica"
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/groupcoord"
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -37,7 +37,7 @@ type leaderQueries struct {
 }
 
 // lookUp returns one result for each backlog. It sends one request to each leader.
-func (l *logEnds) lookUp(ctx context.Context, backlogs []sharestate.Backlog) []groupcoord.LogEnd {
+func (l *logEnds) lookUp(ctx context.Context, backlogs []deliverystate.Backlog) []groupcoord.LogEnd {
 	img, groups := l.Image(), shareGroups{Broker: l.Broker}
 	out, byLeader := make([]groupcoord.LogEnd, len(backlogs)), map[ids.NodeID]leaderQueries{}
 	for i, b := range backlogs {

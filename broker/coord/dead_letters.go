@@ -9,7 +9,7 @@ import (
 	"github.com/gregorbroker/gregor/broker/replica"
 	"github.com/gregorbroker/gregor/broker/replica/authority"
 	"github.com/gregorbroker/gregor/controller/image"
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/extensions"
@@ -128,7 +128,7 @@ func (d *DeadLetters) maxBytes(topic string) int {
 }
 
 // destination returns the partition of the dead-letter topic that gets the letters of k. topic is nil if it does not exist.
-func destination(k sharestate.Key, name string, topic *image.Topic) ids.TopicPartition {
+func destination(k deliverystate.Key, name string, topic *image.Topic) ids.TopicPartition {
 	if topic == nil || len(topic.Partitions) == 0 {
 		return ids.TopicPartition{Topic: name}
 	}
@@ -136,7 +136,7 @@ func destination(k sharestate.Key, name string, topic *image.Topic) ids.TopicPar
 }
 
 // send sends a batch once to a dead-letter topic.
-func (d *DeadLetters) send(k sharestate.Key, name string, batch []byte) error {
+func (d *DeadLetters) send(k deliverystate.Key, name string, batch []byte) error {
 	// A batch may have waited for long, and another topic may have this name by now.
 	img := d.Image()
 	if err := d.checkTopic(img, name); err != nil {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/controller/records"
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/sharegroup"
@@ -36,7 +36,7 @@ func TestDeadLetterTopicIsReplacedDuringAnAttempt(t *testing.T) {
 				releases = append(releases, d.turns.take(ids.TopicPartition{Topic: name}))
 			}
 			w.commit(1) // appends a record that can become a letter
-			source := sharestate.Key{Group: "g", TopicID: offsetsID, Partition: w.groups.PartitionOf("g")}
+			source := deliverystate.Key{Group: "g", TopicID: offsetsID, Partition: w.groups.PartitionOf("g")}
 			results := make(chan sharegroup.LetterResult, 1)
 			d.Write(sharegroup.LetterWrite{Key: source, Letters: []window.DeadLetter{{Deliveries: 1}}},
 				func(r sharegroup.LetterResult) { results <- r })

@@ -23,7 +23,7 @@ import (
 	"github.com/gregorbroker/gregor/groupcoord/claims"
 	"github.com/gregorbroker/gregor/groupcoord/modern"
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -42,7 +42,7 @@ type Groups struct {
 // GroupOptions are the dependencies of NewGroups.
 type GroupOptions struct {
 	Broker
-	States sharestate.GroupPersister // reaches the coordinators of share state
+	States deliverystate.GroupPersister // reaches the coordinators of share state
 	Claims claims.Send               // reaches the leaders of share partitions
 	Dial   DialPeer                  // connects to other brokers
 	Logger *zap.Logger
@@ -74,7 +74,7 @@ func NewGroups(o GroupOptions) *Groups {
 			Transactional: o.transactional,
 			Leaders:       o.Claims,
 		},
-		LogEnds: func(list []sharestate.Backlog, done func([]groupcoord.LogEnd)) {
+		LogEnds: func(list []deliverystate.Backlog, done func([]groupcoord.LogEnd)) {
 			go func() { done(g.LogEnds(list, timeout)) }()
 		},
 		Streams: streams,
@@ -96,7 +96,7 @@ func NewGroups(o GroupOptions) *Groups {
 
 // LogEnds asks the leaders of partitions for their log ends, and for the records in the backlogs of share groups.
 // It waits for no leader longer than the timeout.
-func (g *Groups) LogEnds(list []sharestate.Backlog, timeout time.Duration) []groupcoord.LogEnd {
+func (g *Groups) LogEnds(list []deliverystate.Backlog, timeout time.Duration) []groupcoord.LogEnd {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	return g.ends.lookUp(ctx, list)

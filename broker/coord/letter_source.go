@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/protocol/jobformat"
@@ -94,7 +94,7 @@ func (l *letter) pack(now time.Time) {
 // letterSource makes letters from the original records.
 type letterSource struct {
 	log    *log
-	key    sharestate.Key
+	key    deliverystate.Key
 	copies bool // errors.deadletterqueue.copy.record.enable
 	slots  *batch.Slots
 	now    func() time.Time

@@ -3,8 +3,8 @@ package coord
 import (
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
-	"github.com/gregorbroker/gregor/groupcoord/sharecoord"
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverycoord"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/conn"
@@ -15,12 +15,12 @@ import (
 // ShareStates is the share-state coordinator of this broker, together with a client for the
 // share-state coordinators of all brokers.
 type ShareStates struct {
-	*sharecoord.Service
+	*deliverycoord.Service
 	// Persister sends each request to the coordinator of the request's key, on this or another broker.
 	// Service is the coordinator on this broker.
 	Persister *SharePersister
 
-	lateResets, lateWrites *lateRequests[sharestate.Key]
+	lateResets, lateWrites *lateRequests[deliverystate.Key]
 }
 
 // ShareOptions are the dependencies of NewShareStates.
@@ -35,8 +35,8 @@ type ShareOptions struct {
 // NewShareStates returns the share-state coordinator and registers it with the replicas. It must be
 // called before the first Apply of the replicas.
 func NewShareStates(o ShareOptions) *ShareStates {
-	s := &ShareStates{lateResets: newLateRequests[sharestate.Key](o.Replicas), lateWrites: newLateRequests[sharestate.Key](o.Replicas)}
-	s.Service = sharecoord.New(sharecoord.Options{
+	s := &ShareStates{lateResets: newLateRequests[deliverystate.Key](o.Replicas), lateWrites: newLateRequests[deliverystate.Key](o.Replicas)}
+	s.Service = deliverycoord.New(deliverycoord.Options{
 		Config: shareConfig(o.Config()),
 		Log:    shareLog{&log{o.Replicas, ids.ShareStateTopic}},
 		Clock:  runtime.SystemClock{Wall: o.Now},
@@ -46,7 +46,7 @@ func NewShareStates(o ShareOptions) *ShareStates {
 		},
 		TopicPartitions: topics{o.Image}.keptPartitions,
 		Transactional:   o.transactional,
-		LettersWait:     func(keys []sharestate.Key) { s.Persister.remindLeaders(keys) },
+		LettersWait:     func(keys []deliverystate.Key) { s.Persister.remindLeaders(keys) },
 	})
 	s.Persister = newSharePersister(o, s.For(conn.Arrival{}))
 	o.Replicas.OnLeadership(ids.ShareStateTopic, func(partition int32, leader bool, epoch ids.LeaderEpoch) {
@@ -73,8 +73,8 @@ func (s *ShareStates) Close() {
 	s.Service.Close()
 }
 
-func shareConfig(v *configs.Values) sharecoord.Config {
-	return sharecoord.Config{
+func shareConfig(v *configs.Values) deliverycoord.Config {
+	return deliverycoord.Config{
 		UpdatesPerSnapshot: v.Int(prop.ShareCoordinatorSnapshotUpdateRecordsPerSnapshot),
 		ColdInterval:       int64(v.Int(prop.ShareCoordinatorColdPartitionSnapshotIntervalMs)),
 		PruneInterval:      int64(v.Int(prop.ShareCoordinatorStateTopicPruneIntervalMs)),
@@ -84,10 +84,10 @@ func shareConfig(v *configs.Values) sharecoord.Config {
 	}
 }
 
-// shareLog implements sharecoord.Log for __share_group_state.
+// shareLog implements deliverycoord.Log for __share_group_state.
 type shareLog struct{ *log }
 
-// DeleteRecords implements sharecoord.Log.
+// DeleteRecords implements deliverycoord.Log.
 func (l shareLog) DeleteRecords(partition int32, before ids.Offset) error {
 	p, err := l.replicas.Get(l.tp(partition))
 	if err == nil {

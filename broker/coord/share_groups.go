@@ -13,7 +13,7 @@ import (
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/groupcoord/modern"
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/internal/fair"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
@@ -32,7 +32,7 @@ type shareGroups struct {
 
 // NewShareGroups returns the service from which members of share groups read this broker's partitions.
 // The parameters `others` and `letters` may be nil. The function `clock` returns a time in ms that never decreases.
-func NewShareGroups(b Broker, states sharestate.Persister, others *Claims, letters *DeadLetters, clock func() int64) *sharegroup.Service {
+func NewShareGroups(b Broker, states deliverystate.Persister, others *Claims, letters *DeadLetters, clock func() int64) *sharegroup.Service {
 	g := shareGroups{b, letters}
 	o := sharegroup.Options{
 		States: states, Settings: g.settings, StartOffset: g.startOffset, Changed: g.changed, Clock: clock, Now: b.Now,
@@ -124,7 +124,7 @@ func groupBool(own map[string]string, key prop.Bool) bool {
 	return strings.EqualFold(strings.TrimSpace(own[key.Name()]), "true")
 }
 
-func (g shareGroups) warnOfDeleted(k sharestate.Key, within window.Range, count int64) {
+func (g shareGroups) warnOfDeleted(k deliverystate.Key, within window.Range, count int64) {
 	if t := g.Image().Topics.ByID(k.TopicID); t != nil {
 		g.letters.Logger.Warn("records were deleted before a share group had finished them; raise the topic's retention, or add members",
 			zap.String("group", k.Group), zap.String("topic", t.Name), zap.Int32("partition", k.Partition),
@@ -132,7 +132,7 @@ func (g shareGroups) warnOfDeleted(k sharestate.Key, within window.Range, count 
 	}
 }
 
-func (g shareGroups) warnOfDiscarded(k sharestate.Key, first ids.Offset, why jobformat.Cause) {
+func (g shareGroups) warnOfDiscarded(k deliverystate.Key, first ids.Offset, why jobformat.Cause) {
 	if t := g.Image().Topics.ByID(k.TopicID); t != nil {
 		g.letters.Logger.Warn("a share group discards records without a dead letter; "+
 			"keep them with 'gregor share create --dead-letter-topic'",
@@ -142,13 +142,13 @@ func (g shareGroups) warnOfDiscarded(k sharestate.Key, first ids.Offset, why job
 }
 
 // changed wakes a member that waits for records of the partition.
-func (g shareGroups) changed(k sharestate.Key) {
+func (g shareGroups) changed(k deliverystate.Key) {
 	if p, err := g.Replicas.GetByID(k.TopicID, k.Partition); err == nil {
 		p.Waiters.WakeMember(k.Group)
 	}
 }
 
-func (g shareGroups) led(k sharestate.Key) (_ ids.LeaderEpoch, end ids.Offset, leads bool) {
+func (g shareGroups) led(k deliverystate.Key) (_ ids.LeaderEpoch, end ids.Offset, leads bool) {
 	p, err := g.Replicas.GetByID(k.TopicID, k.Partition)
 	if err != nil {
 		return ids.NoEpoch, ids.NoOffset, false
@@ -158,7 +158,7 @@ func (g shareGroups) led(k sharestate.Key) (_ ids.LeaderEpoch, end ids.Offset, l
 }
 
 // preferred assumes that the controllers have this broker's auto.leader.rebalance.enable. A wrong guess delays jobs briefly.
-func (g shareGroups) preferred(k sharestate.Key) (_ ids.NodeID, inSync bool) {
+func (g shareGroups) preferred(k deliverystate.Key) (_ ids.NodeID, inSync bool) {
 	t := g.Image().Topics.ByID(k.TopicID)
 	if t == nil || k.Partition < 0 || int(k.Partition) >= len(t.Partitions) {
 		return ids.NoNode, false
@@ -173,7 +173,7 @@ func (g shareGroups) preferred(k sharestate.Key) (_ ids.NodeID, inSync bool) {
 }
 
 // startOffset returns the offset at which a group begins, according to share.auto.offset.reset.
-func (g shareGroups) startOffset(k sharestate.Key, leader ids.LeaderEpoch) (ids.Offset, error) {
+func (g shareGroups) startOffset(k deliverystate.Key, leader ids.LeaderEpoch) (ids.Offset, error) {
 	p, err := g.Replicas.GetByID(k.TopicID, k.Partition)
 	if err != nil {
 		return 0, err

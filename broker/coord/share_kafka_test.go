@@ -13,8 +13,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/gregorbroker/gregor/groupcoord/runtime/runtimetest"
-	"github.com/gregorbroker/gregor/groupcoord/sharecoord"
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverycoord"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/protocol/staterecords"
@@ -34,23 +34,23 @@ const shareRecordsFile = "testdata/share-records.txt"
 
 // shareScript returns requests that make a coordinator write every type of record.
 func shareScript(topic ids.TopicID) []*shareOperation {
-	key := func(p int32) sharestate.Key { return sharestate.Key{Group: "g", TopicID: topic, Partition: p} }
-	write := func(p int32, start ids.Offset, batches ...sharestate.Batch) *shareOperation {
-		return &shareOperation{kind: writeShare, key: key(p), state: sharestate.State{StateEpoch: 1, LeaderEpoch: 3, StartOffset: start, DeliveryCompleteCount: 2, Batches: batches}}
+	key := func(p int32) deliverystate.Key { return deliverystate.Key{Group: "g", TopicID: topic, Partition: p} }
+	write := func(p int32, start ids.Offset, batches ...deliverystate.Batch) *shareOperation {
+		return &shareOperation{kind: writeShare, key: key(p), state: deliverystate.State{StateEpoch: 1, LeaderEpoch: 3, StartOffset: start, DeliveryCompleteCount: 2, Batches: batches}}
 	}
 	initialize := func(p int32, start ids.Offset) *shareOperation {
-		return &shareOperation{kind: initializeShare, key: key(p), state: sharestate.State{StateEpoch: 1, StartOffset: start}}
+		return &shareOperation{kind: initializeShare, key: key(p), state: deliverystate.State{StateEpoch: 1, StartOffset: start}}
 	}
 	read := func(p int32) *shareOperation {
-		return &shareOperation{kind: readShare, key: key(p), state: sharestate.State{LeaderEpoch: 3}}
+		return &shareOperation{kind: readShare, key: key(p), state: deliverystate.State{LeaderEpoch: 3}}
 	}
 	return []*shareOperation{
 		initialize(0, 0), initialize(1, -1), read(0), read(1), read(0),
-		write(0, -1, sharestate.Batch{First: 0, Last: 9, DeliveryState: sharestate.Available, DeliveryCount: 1}),
+		write(0, -1, deliverystate.Batch{First: 0, Last: 9, DeliveryState: deliverystate.Available, DeliveryCount: 1}),
 		write(1, 5),
-		write(0, -1, sharestate.Batch{First: 3, Last: 4, DeliveryState: sharestate.Acknowledged, DeliveryCount: 1}, sharestate.Batch{First: 12, Last: 12, DeliveryState: sharestate.Archived, DeliveryCount: 5}),
-		write(0, 3, sharestate.Batch{First: 7, Last: 7, DeliveryState: sharestate.Acknowledged, DeliveryCount: 2}),
-		write(0, 5, sharestate.Batch{First: 5, Last: 5, DeliveryState: sharestate.Acknowledged, DeliveryCount: 1}, sharestate.Batch{First: 5, Last: 6, DeliveryState: sharestate.Available, DeliveryCount: 2}),
+		write(0, -1, deliverystate.Batch{First: 3, Last: 4, DeliveryState: deliverystate.Acknowledged, DeliveryCount: 1}, deliverystate.Batch{First: 12, Last: 12, DeliveryState: deliverystate.Archived, DeliveryCount: 5}),
+		write(0, 3, deliverystate.Batch{First: 7, Last: 7, DeliveryState: deliverystate.Acknowledged, DeliveryCount: 2}),
+		write(0, 5, deliverystate.Batch{First: 5, Last: 5, DeliveryState: deliverystate.Acknowledged, DeliveryCount: 1}, deliverystate.Batch{First: 5, Last: 6, DeliveryState: deliverystate.Available, DeliveryCount: 2}),
 		{kind: deleteShare, key: key(1)}, {kind: deleteShare, key: key(1)}, initialize(1, 7), read(1),
 	}
 }
@@ -94,7 +94,7 @@ func TestRecordsAreThoseOfKafka(t *testing.T) {
 		taken := newShareCoordinator(theirs)
 		defer taken.Close()
 		for _, p := range []int32{0, 1} {
-			read := &shareOperation{kind: readShare, key: sharestate.Key{Group: "g", TopicID: script[0].key.TopicID, Partition: p}, state: sharestate.State{LeaderEpoch: 3}}
+			read := &shareOperation{kind: readShare, key: deliverystate.Key{Group: "g", TopicID: script[0].key.TopicID, Partition: p}, state: deliverystate.State{LeaderEpoch: 3}}
 			want, err1 := answer(read, ours)
 			got, err2 := answer(read, taken)
 			if diff := cmp.Diff(want, got); diff != "" || err1 != nil || err2 != nil || want.StateEpoch != 1 {
@@ -104,9 +104,9 @@ func TestRecordsAreThoseOfKafka(t *testing.T) {
 	})
 }
 
-func newShareCoordinator(log *runtimetest.Log) *sharecoord.Service {
-	s := sharecoord.New(sharecoord.Options{
-		Config: sharecoord.Config{UpdatesPerSnapshot: 2, ColdInterval: 300_000, PruneInterval: 300_000, WriteTimeout: 5000, LoadBufferBytes: 1 << 20},
+func newShareCoordinator(log *runtimetest.Log) *deliverycoord.Service {
+	s := deliverycoord.New(deliverycoord.Options{
+		Config: deliverycoord.Config{UpdatesPerSnapshot: 2, ColdInterval: 300_000, PruneInterval: 300_000, WriteTimeout: 5000, LoadBufferBytes: 1 << 20},
 		Log:    log, Clock: runtimetest.NewClock(now), Logger: zap.NewNop(),
 		StatePartitions: func() int32 { return 1 }, TopicPartitions: func(ids.TopicID) int32 { return 2 },
 	})
@@ -117,9 +117,9 @@ func newShareCoordinator(log *runtimetest.Log) *sharecoord.Service {
 }
 
 // answer sends a request to a coordinator and waits for the result.
-func answer(o *shareOperation, p sharestate.Persister) (out sharestate.State, err *kerr.Error) {
+func answer(o *shareOperation, p deliverystate.Persister) (out deliverystate.State, err *kerr.Error) {
 	err = kerr.RequestTimedOut
-	o.sendTo(p, func(s sharestate.State, e *kerr.Error) { out, err = s, e })
+	o.sendTo(p, func(s deliverystate.State, e *kerr.Error) { out, err = s, e })
 	synctest.Wait()
 	return out, err
 }
@@ -181,7 +181,7 @@ func recordShareRecords(t *testing.T, addr string) {
 		t.Fatal(err)
 	}
 	find := kmsg.NewPtrFindCoordinatorRequest()
-	find.CoordinatorType, find.CoordinatorKeys = 2, []string{sharestate.Key{Group: "g", TopicID: ids.TopicID(made.ID)}.CoordinatorKey()}
+	find.CoordinatorType, find.CoordinatorKeys = 2, []string{deliverystate.Key{Group: "g", TopicID: ids.TopicID(made.ID)}.CoordinatorKey()}
 	for code := int16(1); code != 0; time.Sleep(100 * time.Millisecond) {
 		resp, err := cl.Broker(1).Request(ctx, find)
 		if err != nil {

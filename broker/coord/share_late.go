@@ -3,7 +3,7 @@ package coord
 import (
 	"time"
 
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -11,17 +11,17 @@ import (
 
 // For returns this broker's coordinator for one request. A late Initialize or Delete would discard what the group has finished
 // since, and a late Write would move its start offset back. The Arrival is zero for calls inside this broker.
-func (s *ShareStates) For(a conn.Arrival) sharestate.Persister {
+func (s *ShareStates) For(a conn.Arrival) deliverystate.Persister {
 	return guardedStates{s.Service, s, a}
 }
 
 type guardedStates struct {
-	sharestate.Persister
+	deliverystate.Persister
 	s       *ShareStates
 	arrival conn.Arrival
 }
 
-func (g guardedStates) admit(l *lateRequests[sharestate.Key], k sharestate.Key) bool {
+func (g guardedStates) admit(l *lateRequests[deliverystate.Key], k deliverystate.Key) bool {
 	if g.arrival.At.IsZero() {
 		l.note(k, admitted{time.Now(), noConnection})
 		return true
@@ -29,7 +29,7 @@ func (g guardedStates) admit(l *lateRequests[sharestate.Key], k sharestate.Key) 
 	return l.admit(g.arrival, k, g.s.Persister.statePartition(k))
 }
 
-func (g guardedStates) Initialize(k sharestate.Key, epoch int32, start ids.Offset, done func(*kerr.Error)) {
+func (g guardedStates) Initialize(k deliverystate.Key, epoch int32, start ids.Offset, done func(*kerr.Error)) {
 	if g.admit(g.s.lateResets, k) {
 		g.s.Initialize(k, epoch, start, done)
 	} else {
@@ -37,7 +37,7 @@ func (g guardedStates) Initialize(k sharestate.Key, epoch int32, start ids.Offse
 	}
 }
 
-func (g guardedStates) Delete(k sharestate.Key, done func(*kerr.Error)) {
+func (g guardedStates) Delete(k deliverystate.Key, done func(*kerr.Error)) {
 	if g.admit(g.s.lateResets, k) {
 		g.s.Delete(k, done)
 	} else {
@@ -46,7 +46,7 @@ func (g guardedStates) Delete(k sharestate.Key, done func(*kerr.Error)) {
 }
 
 // Write does not refuse suspect writes. They are frequent, because leaders use several connections in turn.
-func (g guardedStates) Write(k sharestate.Key, u sharestate.State, done func(*kerr.Error)) {
+func (g guardedStates) Write(k deliverystate.Key, u deliverystate.State, done func(*kerr.Error)) {
 	if g.admit(g.s.lateWrites, k) {
 		g.s.Write(k, u, done)
 	} else {

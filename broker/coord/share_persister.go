@@ -10,7 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/gregorbroker/gregor/controller/image"
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/internal/backoff"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/conn"
@@ -27,7 +27,7 @@ const (
 	shareRetryTime  = 30 * time.Second // maximum time between the first attempt and the last
 )
 
-// SharePersister implements sharestate.GroupPersister.
+// SharePersister implements deliverystate.GroupPersister.
 //
 // For each key, at most one operation is in progress. Later operations for the key wait, and
 // consecutive writes are combined into one while they wait.
@@ -37,7 +37,7 @@ const (
 type SharePersister struct {
 	node    ids.NodeID
 	image   func() *image.Image
-	local   sharestate.Persister // handles the keys that this broker coordinates
+	local   deliverystate.Persister // handles the keys that this broker coordinates
 	create  func()
 	peers   *peers
 	letters *peers        // for DeadLetters: share states must not wait until a dead-letter topic is replicated
@@ -45,7 +45,7 @@ type SharePersister struct {
 	logger  *zap.Logger
 
 	mu     sync.Mutex // guards the fields below; no other lock is taken while it is held
-	keys   map[sharestate.Key]*shareOperation
+	keys   map[deliverystate.Key]*shareOperation
 	routes map[shareRoute][]*shareOperation // operations that wait until the pending request of the route is answered
 	closed bool
 }
@@ -60,9 +60,9 @@ type shareRoute struct {
 // shareOperation is one request for one key.
 type shareOperation struct {
 	kind  shareRequest
-	key   sharestate.Key
-	state sharestate.State // the content of the request
-	done  []func(sharestate.State, *kerr.Error)
+	key   deliverystate.Key
+	state deliverystate.State // the content of the request
+	done  []func(deliverystate.State, *kerr.Error)
 	// isCoordinator is the argument of While, or nil.
 	isCoordinator func() bool
 
@@ -72,50 +72,50 @@ type shareOperation struct {
 	last     *shareOperation // the last operation for the key; nil if there is no next one, and in operations that wait
 }
 
-func newSharePersister(o ShareOptions, local sharestate.Persister) *SharePersister {
+func newSharePersister(o ShareOptions, local deliverystate.Persister) *SharePersister {
 	return &SharePersister{
 		node: o.Node, image: o.Image, local: local, create: o.CreateTopic, peers: newPeers(o.Dial), letters: newPeers(o.Dial), logger: o.Logger,
 		timeout: time.Duration(o.Config().Int(prop.RequestTimeoutMs)) * time.Millisecond,
-		keys:    map[sharestate.Key]*shareOperation{}, routes: map[shareRoute][]*shareOperation{},
+		keys:    map[deliverystate.Key]*shareOperation{}, routes: map[shareRoute][]*shareOperation{},
 	}
 }
 
-// Initialize implements sharestate.Persister.
-func (p *SharePersister) Initialize(k sharestate.Key, stateEpoch int32, start ids.Offset, done func(*kerr.Error)) {
-	state := sharestate.State{StateEpoch: stateEpoch, StartOffset: start}
+// Initialize implements deliverystate.Persister.
+func (p *SharePersister) Initialize(k deliverystate.Key, stateEpoch int32, start ids.Offset, done func(*kerr.Error)) {
+	state := deliverystate.State{StateEpoch: stateEpoch, StartOffset: start}
 	p.enqueue(&shareOperation{kind: initializeShare, key: k, state: state}, withoutState(done))
 }
 
-// Read implements sharestate.Persister.
-func (p *SharePersister) Read(k sharestate.Key, leader ids.LeaderEpoch, done func(sharestate.State, *kerr.Error)) {
-	p.enqueue(&shareOperation{kind: readShare, key: k, state: sharestate.State{LeaderEpoch: leader}}, func(s sharestate.State, err *kerr.Error) {
+// Read implements deliverystate.Persister.
+func (p *SharePersister) Read(k deliverystate.Key, leader ids.LeaderEpoch, done func(deliverystate.State, *kerr.Error)) {
+	p.enqueue(&shareOperation{kind: readShare, key: k, state: deliverystate.State{LeaderEpoch: leader}}, func(s deliverystate.State, err *kerr.Error) {
 		s.LeaderEpoch, s.DeliveryCompleteCount = leader, -1 // the response of another broker contains neither field
 		done(s, err)
 	})
 }
 
-// Write implements sharestate.Persister.
-func (p *SharePersister) Write(k sharestate.Key, s sharestate.State, done func(*kerr.Error)) {
+// Write implements deliverystate.Persister.
+func (p *SharePersister) Write(k deliverystate.Key, s deliverystate.State, done func(*kerr.Error)) {
 	p.enqueue(&shareOperation{kind: writeShare, key: k, state: s}, withoutState(done))
 }
 
-// Delete implements sharestate.Persister.
-func (p *SharePersister) Delete(k sharestate.Key, done func(*kerr.Error)) {
+// Delete implements deliverystate.Persister.
+func (p *SharePersister) Delete(k deliverystate.Key, done func(*kerr.Error)) {
 	p.enqueue(&shareOperation{kind: deleteShare, key: k}, withoutState(done))
 }
 
-// ReadSummary implements sharestate.Persister.
-func (p *SharePersister) ReadSummary(k sharestate.Key, leader ids.LeaderEpoch, done func(sharestate.State, *kerr.Error)) {
-	p.enqueue(&shareOperation{kind: readShareSummary, key: k, state: sharestate.State{LeaderEpoch: leader}}, done)
+// ReadSummary implements deliverystate.Persister.
+func (p *SharePersister) ReadSummary(k deliverystate.Key, leader ids.LeaderEpoch, done func(deliverystate.State, *kerr.Error)) {
+	p.enqueue(&shareOperation{kind: readShareSummary, key: k, state: deliverystate.State{LeaderEpoch: leader}}, done)
 }
 
-func withoutState(done func(*kerr.Error)) func(sharestate.State, *kerr.Error) {
-	return func(_ sharestate.State, err *kerr.Error) { done(err) }
+func withoutState(done func(*kerr.Error)) func(deliverystate.State, *kerr.Error) {
+	return func(_ deliverystate.State, err *kerr.Error) { done(err) }
 }
 
 // enqueue starts an operation. If another operation for the same key is in progress, the new one waits
 // for it.
-func (p *SharePersister) enqueue(o *shareOperation, done func(sharestate.State, *kerr.Error)) {
+func (p *SharePersister) enqueue(o *shareOperation, done func(deliverystate.State, *kerr.Error)) {
 	o.done = append(o.done, done)
 	p.mu.Lock()
 	first := p.keys[o.key]
@@ -167,7 +167,7 @@ func (p *SharePersister) start(o *shareOperation) {
 		p.retry(o, kerr.CoordinatorNotAvailable)
 	case node == p.node:
 		watch := watchLocal(p.image, node, p.statePartition(o.key), func() { p.start(o) })
-		o.sendTo(p.local, func(s sharestate.State, err *kerr.Error) {
+		o.sendTo(p.local, func(s deliverystate.State, err *kerr.Error) {
 			if watch.stop() {
 				p.finish(o, s, err)
 			}
@@ -179,7 +179,7 @@ func (p *SharePersister) start(o *shareOperation) {
 
 // coordinator returns the broker that coordinates a key. If the topic __share_group_state does not
 // exist, the function starts to create the topic and returns false.
-func (p *SharePersister) coordinator(k sharestate.Key) (ids.NodeID, bool) {
+func (p *SharePersister) coordinator(k deliverystate.Key) (ids.NodeID, bool) {
 	t := p.image().Topics.ByName(ids.ShareStateTopic)
 	if t == nil || len(t.Partitions) == 0 {
 		p.create()
@@ -190,7 +190,7 @@ func (p *SharePersister) coordinator(k sharestate.Key) (ids.NodeID, bool) {
 }
 
 // finish ends an operation, or retries it after a temporary error.
-func (p *SharePersister) finish(o *shareOperation, s sharestate.State, err *kerr.Error) {
+func (p *SharePersister) finish(o *shareOperation, s deliverystate.State, err *kerr.Error) {
 	switch {
 	case err == nil:
 	case err.Code == kerr.UnknownTopicOrPartition.Code && p.image().Topics.ByID(o.key.TopicID) == nil:
@@ -221,7 +221,7 @@ func (p *SharePersister) retry(o *shareOperation, err *kerr.Error) {
 		if p.isClosed() || time.Since(o.began) > shareRetryTime {
 			p.logger.Warn("share state could not be read or written", zap.String("group", o.key.Group), zap.Stringer("topicId", o.key.TopicID),
 				zap.Int32("partition", o.key.Partition), zap.Error(err))
-			p.end(o, sharestate.State{}, err)
+			p.end(o, deliverystate.State{}, err)
 			return
 		}
 		p.start(o)
@@ -236,7 +236,7 @@ func (p *SharePersister) isClosed() bool {
 
 // end reports the result of an operation to the callers, and starts the next operation for the same
 // key.
-func (p *SharePersister) end(o *shareOperation, s sharestate.State, err *kerr.Error) {
+func (p *SharePersister) end(o *shareOperation, s deliverystate.State, err *kerr.Error) {
 	for _, done := range o.done {
 		done(s, err)
 	}
@@ -302,7 +302,7 @@ func (p *SharePersister) request(r shareRoute, list []*shareOperation) {
 	watch.stop()
 	if err != nil {
 		for _, o := range list {
-			p.finish(o, sharestate.State{}, kerr.NetworkException)
+			p.finish(o, deliverystate.State{}, kerr.NetworkException)
 		}
 		return
 	}
@@ -325,7 +325,7 @@ func (p *SharePersister) statePartitions(list []*shareOperation) (out []ids.Topi
 	return slices.Compact(out)
 }
 
-func (p *SharePersister) statePartition(k sharestate.Key) ids.TopicPartition {
+func (p *SharePersister) statePartition(k deliverystate.Key) ids.TopicPartition {
 	count := max(1, topics{p.image}.Partitions(ids.ShareStateTopic))
 	return ids.TopicPartition{Topic: ids.ShareStateTopic, Partition: staterecords.PartitionFor(k.CoordinatorKey(), count)}
 }

@@ -4,7 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -20,8 +20,8 @@ const (
 )
 
 // sendTo calls the method of p that corresponds to the operation.
-func (o *shareOperation) sendTo(p sharestate.Persister, done func(sharestate.State, *kerr.Error)) {
-	noState := func(err *kerr.Error) { done(sharestate.State{}, err) }
+func (o *shareOperation) sendTo(p deliverystate.Persister, done func(deliverystate.State, *kerr.Error)) {
+	noState := func(err *kerr.Error) { done(deliverystate.State{}, err) }
 	switch o.kind {
 	case initializeShare:
 		p.Initialize(o.key, o.state.StateEpoch, o.state.StartOffset, noState)
@@ -68,7 +68,7 @@ func encodeRead(group string, list []*shareOperation) kmsg.Request {
 	for _, o := range list {
 		p := kmsg.NewReadShareGroupStateRequestTopicPartition()
 		p.Partition, p.LeaderEpoch = o.key.Partition, int32(o.state.LeaderEpoch)
-		sharestate.CheckpointTag.Ask(&p.UnknownTags) // the last release would otherwise leave out FullEnd
+		deliverystate.CheckpointTag.Ask(&p.UnknownTags) // the last release would otherwise leave out FullEnd
 		req.Topics = append(req.Topics, kmsg.ReadShareGroupStateRequestTopic{TopicID: o.key.TopicID, Partitions: []kmsg.ReadShareGroupStateRequestTopicPartition{p}})
 	}
 	return req
@@ -81,8 +81,8 @@ func encodeWrite(group string, list []*shareOperation) kmsg.Request {
 		p := kmsg.NewWriteShareGroupStateRequestTopicPartition()
 		p.Partition, p.StateEpoch, p.LeaderEpoch = o.key.Partition, o.state.StateEpoch, int32(o.state.LeaderEpoch)
 		p.StartOffset, p.DeliveryCompleteCount = int64(o.state.StartOffset), o.state.DeliveryCompleteCount
-		if o.state.Checkpoint != (sharestate.Checkpoint{}) {
-			sharestate.CheckpointTag.Set(&p.UnknownTags, o.state.Checkpoint)
+		if o.state.Checkpoint != (deliverystate.Checkpoint{}) {
+			deliverystate.CheckpointTag.Set(&p.UnknownTags, o.state.Checkpoint)
 		}
 		for _, b := range o.state.Batches {
 			p.StateBatches = append(p.StateBatches, kmsg.WriteShareGroupStateRequestTopicPartitionStateBatch{
@@ -119,31 +119,31 @@ func encodeReadSummary(group string, list []*shareOperation) *kmsg.ReadShareGrou
 
 // shareResult is the result of a request for one partition.
 type shareResult struct {
-	state sharestate.State
+	state deliverystate.State
 	err   *kerr.Error
 }
 
 // decodeShare returns the results of a response by partition.
 func decodeShare(r kmsg.Response) map[ids.TopicIDPartition]shareResult {
 	out := map[ids.TopicIDPartition]shareResult{}
-	add := func(topic ids.TopicID, partition int32, code int16, message *string, s sharestate.State) {
+	add := func(topic ids.TopicID, partition int32, code int16, message *string, s deliverystate.State) {
 		out[ids.TopicIDPartition{Topic: topic, Partition: partition}] = shareResult{s, shareError(code, message)}
 	}
 	switch r := r.(type) {
 	case *kmsg.InitializeShareGroupStateResponse:
 		for _, t := range r.Topics {
 			for _, p := range t.Partitions {
-				add(t.TopicID, p.Partition, p.ErrorCode, p.ErrorMessage, sharestate.State{})
+				add(t.TopicID, p.Partition, p.ErrorCode, p.ErrorMessage, deliverystate.State{})
 			}
 		}
 	case *kmsg.ReadShareGroupStateResponse:
 		for _, t := range r.Topics {
 			for _, p := range t.Partitions {
-				checkpoint, _ := sharestate.CheckpointTag.Get(&p.UnknownTags)
-				s := sharestate.State{StateEpoch: p.StateEpoch, StartOffset: ids.Offset(p.StartOffset), Checkpoint: checkpoint}
+				checkpoint, _ := deliverystate.CheckpointTag.Get(&p.UnknownTags)
+				s := deliverystate.State{StateEpoch: p.StateEpoch, StartOffset: ids.Offset(p.StartOffset), Checkpoint: checkpoint}
 				for _, b := range p.StateBatches {
-					s.Batches = append(s.Batches, sharestate.Batch{First: ids.Offset(b.FirstOffset), Last: ids.Offset(b.LastOffset),
-						DeliveryState: sharestate.DeliveryState(b.DeliveryState), DeliveryCount: b.DeliveryCount})
+					s.Batches = append(s.Batches, deliverystate.Batch{First: ids.Offset(b.FirstOffset), Last: ids.Offset(b.LastOffset),
+						DeliveryState: deliverystate.DeliveryState(b.DeliveryState), DeliveryCount: b.DeliveryCount})
 				}
 				add(t.TopicID, p.Partition, p.ErrorCode, p.ErrorMessage, s)
 			}
@@ -151,19 +151,19 @@ func decodeShare(r kmsg.Response) map[ids.TopicIDPartition]shareResult {
 	case *kmsg.WriteShareGroupStateResponse:
 		for _, t := range r.Topics {
 			for _, p := range t.Partitions {
-				add(t.TopicID, p.Partition, p.ErrorCode, p.ErrorMessage, sharestate.State{})
+				add(t.TopicID, p.Partition, p.ErrorCode, p.ErrorMessage, deliverystate.State{})
 			}
 		}
 	case *kmsg.DeleteShareGroupStateResponse:
 		for _, t := range r.Topics {
 			for _, p := range t.Partitions {
-				add(t.TopicID, p.Partition, p.ErrorCode, p.ErrorMessage, sharestate.State{})
+				add(t.TopicID, p.Partition, p.ErrorCode, p.ErrorMessage, deliverystate.State{})
 			}
 		}
 	case *kmsg.ReadShareGroupStateSummaryResponse:
 		for _, t := range r.Topics {
 			for _, p := range t.Partitions {
-				add(t.TopicID, p.Partition, p.ErrorCode, p.ErrorMessage, sharestate.State{StateEpoch: p.StateEpoch, LeaderEpoch: ids.LeaderEpoch(p.LeaderEpoch),
+				add(t.TopicID, p.Partition, p.ErrorCode, p.ErrorMessage, deliverystate.State{StateEpoch: p.StateEpoch, LeaderEpoch: ids.LeaderEpoch(p.LeaderEpoch),
 					StartOffset: ids.Offset(p.StartOffset), DeliveryCompleteCount: p.DeliveryCompleteCount})
 			}
 		}

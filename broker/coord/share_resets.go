@@ -3,12 +3,12 @@ package coord
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
-// While implements sharestate.GroupPersister.
-func (p *SharePersister) While(isCoordinator func() bool) sharestate.Persister {
+// While implements deliverystate.GroupPersister.
+func (p *SharePersister) While(isCoordinator func() bool) deliverystate.Persister {
 	return coordinatorPersister{p, isCoordinator}
 }
 
@@ -18,12 +18,12 @@ type coordinatorPersister struct {
 	isCoordinator func() bool
 }
 
-func (p coordinatorPersister) Initialize(k sharestate.Key, stateEpoch int32, start ids.Offset, done func(*kerr.Error)) {
-	state := sharestate.State{StateEpoch: stateEpoch, StartOffset: start}
+func (p coordinatorPersister) Initialize(k deliverystate.Key, stateEpoch int32, start ids.Offset, done func(*kerr.Error)) {
+	state := deliverystate.State{StateEpoch: stateEpoch, StartOffset: start}
 	p.enqueue(&shareOperation{kind: initializeShare, key: k, state: state, isCoordinator: p.isCoordinator}, withoutState(done))
 }
 
-func (p coordinatorPersister) Delete(k sharestate.Key, done func(*kerr.Error)) {
+func (p coordinatorPersister) Delete(k deliverystate.Key, done func(*kerr.Error)) {
 	p.enqueue(&shareOperation{kind: deleteShare, key: k, isCoordinator: p.isCoordinator}, withoutState(done))
 }
 
@@ -32,6 +32,6 @@ func (p *SharePersister) endIfReplaced(o *shareOperation) bool {
 	if o.isCoordinator == nil || o.isCoordinator() {
 		return false
 	}
-	go p.end(o, sharestate.State{}, kerr.NotCoordinator) // a callback must not run on the caller's goroutine
+	go p.end(o, deliverystate.State{}, kerr.NotCoordinator) // a callback must not run on the caller's goroutine
 	return true
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/controller/records"
 	"github.com/gregorbroker/gregor/groupcoord"
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -82,7 +82,7 @@ func TestResetOfAReplacedGroupCoordinator(t *testing.T) {
 					epoch := w.shareGroupEpoch() // the successor loads it from the log
 					happen(w)
 					w.leadPartition(shareID, 0, 1)
-					k := sharestate.Key{Group: "g", TopicID: reset.topic}
+					k := deliverystate.Key{Group: "g", TopicID: reset.topic}
 					w.shares.Initialize(k, epoch, advanced, func(*kerr.Error) {})
 					time.Sleep(2 * lastShareRetry)
 					want := ids.Offset(advanced)
@@ -106,9 +106,9 @@ func (w *world) shareGroupEpoch() int32 {
 	return <-result
 }
 
-func (w *world) shareState(k sharestate.Key) sharestate.State {
-	result := make(chan sharestate.State, 1)
-	w.shares.ReadSummary(k, ids.NoEpoch, func(s sharestate.State, err *kerr.Error) {
+func (w *world) shareState(k deliverystate.Key) deliverystate.State {
+	result := make(chan deliverystate.State, 1)
+	w.shares.ReadSummary(k, ids.NoEpoch, func(s deliverystate.State, err *kerr.Error) {
 		if err != nil {
 			w.t.Error(err)
 		}

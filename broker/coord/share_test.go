@@ -9,7 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/gregorbroker/gregor/controller/records"
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -18,9 +18,9 @@ import (
 
 var shareID = ids.TopicID{0x40, 15: 3}
 
-func finished(first, last ids.Offset) sharestate.State {
-	return sharestate.State{StateEpoch: 1, LeaderEpoch: 4, StartOffset: ids.NoOffset,
-		Batches: []sharestate.Batch{{First: first, Last: last, DeliveryState: sharestate.Acknowledged, DeliveryCount: 1}}}
+func finished(first, last ids.Offset) deliverystate.State {
+	return deliverystate.State{StateEpoch: 1, LeaderEpoch: 4, StartOffset: ids.NoOffset,
+		Batches: []deliverystate.Batch{{First: first, Last: last, DeliveryState: deliverystate.Acknowledged, DeliveryCount: 1}}}
 }
 
 // TestShareStateOfThisBroker writes states through the log of a broker, and waits until old records
@@ -30,7 +30,7 @@ func TestShareStateOfThisBroker(t *testing.T) {
 		w := newWorld(t)
 		defer w.groups.Close()
 		defer w.shares.Close()
-		k := sharestate.Key{Group: "g", TopicID: topicID, Partition: 1}
+		k := deliverystate.Key{Group: "g", TopicID: topicID, Partition: 1}
 		results := 0
 		ok := func(err *kerr.Error) {
 			if results++; err != nil {
@@ -40,7 +40,7 @@ func TestShareStateOfThisBroker(t *testing.T) {
 		w.shares.Persister.Initialize(k, 1, 0, ok) // the topic __share_group_state does not exist yet
 		synctest.Wait()
 		w.apply(topic(ids.ShareStateTopic, shareID, 1, 1)...)
-		w.shares.Persister.Read(k, 4, func(_ sharestate.State, err *kerr.Error) { ok(err) })
+		w.shares.Persister.Read(k, 4, func(_ deliverystate.State, err *kerr.Error) { ok(err) })
 		for i := range ids.Offset(1000) {
 			w.shares.Persister.Write(k, finished(2*i, 2*i), ok)
 		}
@@ -59,12 +59,12 @@ func TestShareStateOfThisBroker(t *testing.T) {
 		}
 		w.shares.Resign(0, ids.NoEpoch)
 		w.shares.Lead(0, 0)
-		w.shares.Persister.Read(k, 4, func(s sharestate.State, err *kerr.Error) {
+		w.shares.Persister.Read(k, 4, func(s deliverystate.State, err *kerr.Error) {
 			if ok(err); len(s.Batches) != 1000 {
 				t.Errorf("%d records are finished", len(s.Batches))
 			}
 		})
-		w.shares.Persister.Write(sharestate.Key{Group: "g", TopicID: topicID}, finished(1, 1), func(err *kerr.Error) {
+		w.shares.Persister.Write(deliverystate.Key{Group: "g", TopicID: topicID}, finished(1, 1), func(err *kerr.Error) {
 			if results++; err == nil || err.Code != kerr.InvalidRequest.Code {
 				t.Errorf("write to a state that does not exist: %v", err)
 			}
@@ -123,7 +123,7 @@ func TestShareStateOfAnotherBroker(t *testing.T) {
 		w.peer = other
 		var results []int16
 		write := func(partition int32, offset ids.Offset) {
-			w.shares.Persister.Write(sharestate.Key{Group: "g", TopicID: topicID, Partition: partition}, finished(offset, offset), func(err *kerr.Error) {
+			w.shares.Persister.Write(deliverystate.Key{Group: "g", TopicID: topicID, Partition: partition}, finished(offset, offset), func(err *kerr.Error) {
 				code := int16(0)
 				if err != nil {
 					code = err.Code

@@ -12,7 +12,7 @@ import (
 
 	"github.com/gregorbroker/gregor/groupcoord/records"
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
@@ -76,7 +76,7 @@ func FuzzParse(f *testing.F) {
 
 func FuzzMessages(f *testing.F) {
 	c := Claim{ID: -5, StateEpoch: 3, Ranges: Ranges{{0, 9}, {12, 12}}}
-	request := Request{Op: Commit, Key: sharestate.Key{Group: "g", TopicID: ids.TopicID{1}, Partition: 2}, Claim: c}
+	request := Request{Op: Commit, Key: deliverystate.Key{Group: "g", TopicID: ids.TopicID{1}, Partition: 2}, Claim: c}
 	reply := Reply{Status: Done, StateEpoch: 4, Claims: []Claim{c, c}}
 	if got, err := ReadRequest(request.AppendTo(nil)); err != nil || !reflect.DeepEqual(got, request) || !reflect.DeepEqual(ReadReply(reply.AppendTo(nil)), reply) {
 		f.Fatalf("%+v, %v", got, err)
@@ -134,7 +134,7 @@ func TestSetOperations(t *testing.T) {
 // naiveClaim is a claim of the model.
 type naiveClaim struct {
 	id       int64
-	key      sharestate.Key
+	key      deliverystate.Key
 	producer Producer
 	bits     uint16
 	phase    phase
@@ -148,7 +148,7 @@ type tableModel struct {
 	lastID int64
 }
 
-var modelKeys = []sharestate.Key{{Group: "a"}, {Group: "a", Partition: 1}, {Group: "b"}}
+var modelKeys = []deliverystate.Key{{Group: "a"}, {Group: "a", Partition: 1}, {Group: "b"}}
 
 func (m *tableModel) append(t *rapid.T, r runtime.Record, producerID int64) {
 	key, _ := records.ParseKey(r.Key)

@@ -3,7 +3,7 @@ package claims
 import (
 	"errors"
 
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/protocol/msgspec/wire"
@@ -33,7 +33,7 @@ const (
 // Request is a request between a group's coordinator and the leader of a partition.
 type Request struct {
 	Op    Op
-	Key   sharestate.Key
+	Key   deliverystate.Key
 	Claim Claim // not for List
 }
 
@@ -83,7 +83,7 @@ func (q *Request) AppendTo(dst []byte) []byte {
 // ReadRequest decodes a request.
 func ReadRequest(src []byte) (Request, error) {
 	r := wire.NewReader(src)
-	q := Request{Op: Op(r.Int8()), Key: sharestate.Key{Group: r.String(true), TopicID: r.UUID(), Partition: r.Int32()}}
+	q := Request{Op: Op(r.Int8()), Key: deliverystate.Key{Group: r.String(true), TopicID: r.UUID(), Partition: r.Int32()}}
 	if q.Op < Hold || q.Op > List {
 		r.Fail(errMessage)
 	} else if q.Op != List {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/gregorbroker/gregor/groupcoord/records"
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/batch"
 )
 
@@ -27,7 +27,7 @@ type Producer struct {
 
 // Accepted is the records of one partition that a transaction accepts.
 type Accepted struct {
-	Key    sharestate.Key
+	Key    deliverystate.Key
 	Ranges Ranges
 }
 
@@ -43,7 +43,7 @@ const (
 // Entry is a claim of a Table.
 type Entry struct {
 	Claim
-	Key      sharestate.Key
+	Key      deliverystate.Key
 	producer Producer
 	phase    phase
 	after    []int64 // ids of the claims that were committed, or open in the same transaction, when this one was reserved
@@ -80,7 +80,7 @@ func (e *Entry) Tombstone() runtime.Record {
 
 // Table has the claims of the groups of one partition of __consumer_offsets. The zero value is empty.
 type Table struct {
-	byKey      map[sharestate.Key][]*Entry
+	byKey      map[deliverystate.Key][]*Entry
 	byProducer map[int64][]*Entry // the reserved and open claims
 }
 
@@ -133,7 +133,7 @@ func (t *Table) Cancel(e *Entry) {
 
 // Replay applies a record. A nil value is a tombstone.
 func (t *Table) Replay(k *records.ShareClaimKey, v *records.ShareClaimValue, producerID int64) error {
-	key := sharestate.Key{Group: k.GroupID, TopicID: k.TopicID, Partition: k.Partition}
+	key := deliverystate.Key{Group: k.GroupID, TopicID: k.TopicID, Partition: k.Partition}
 	if i := slices.IndexFunc(t.byKey[key], func(e *Entry) bool { return e.ID == k.ClaimID }); i >= 0 {
 		if e := t.byKey[key][i]; v == nil {
 			t.remove(e)
@@ -175,7 +175,7 @@ func (t *Table) EndTransaction(producerID int64, commit bool) (ended []*Entry) {
 }
 
 // List returns the claims of a share partition in all phases.
-func (t *Table) List(k sharestate.Key) (out []Claim) {
+func (t *Table) List(k deliverystate.Key) (out []Claim) {
 	for _, e := range t.byKey[k] {
 		out = append(out, e.Claim)
 	}
@@ -211,7 +211,7 @@ func (t *Table) matching(f func(*Entry) bool) (out []*Entry) {
 
 func (t *Table) add(e *Entry) {
 	if t.byKey == nil {
-		t.byKey, t.byProducer = map[sharestate.Key][]*Entry{}, map[int64][]*Entry{}
+		t.byKey, t.byProducer = map[deliverystate.Key][]*Entry{}, map[int64][]*Entry{}
 	}
 	t.byKey[e.Key] = append(t.byKey[e.Key], e)
 	t.byProducer[e.producer.ID] = append(t.byProducer[e.producer.ID], e)

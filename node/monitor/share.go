@@ -8,7 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/gregorbroker/gregor/groupcoord"
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/protocol/jobformat"
@@ -62,11 +62,11 @@ func ShareAcknowledgements(records func(kind int8) int64) Source {
 
 // ShareLag returns the lag, in records and in seconds, of all share groups whose state this broker coordinates,
 // including groups without members. It shows at most maxGroups.
-func ShareLag(maxGroups int, each func(func(sharestate.Summary)), name func(ids.TopicID) (string, bool), ends func([]sharestate.Backlog) []groupcoord.LogEnd, ages Ages) Source {
+func ShareLag(maxGroups int, each func(func(deliverystate.Summary)), name func(ids.TopicID) (string, bool), ends func([]deliverystate.Backlog) []groupcoord.LogEnd, ages Ages) Source {
 	return func(p *Page) {
 		shown := once(p, "shown share groups", func() shownGroups {
 			groups := map[candidate]bool{}
-			each(func(s sharestate.Summary) {
+			each(func(s deliverystate.Summary) {
 				if s.HasLag() {
 					groups[candidate{name: s.Backlog.Group}] = true
 				}
@@ -108,10 +108,10 @@ type shareLag struct {
 }
 
 // askForShareLags returns the lags that are known.
-func askForShareLags(p *Page, shown shownGroups, each func(func(sharestate.Summary)), name func(ids.TopicID) (string, bool), ends func([]sharestate.Backlog) []groupcoord.LogEnd) map[groupPartition]shareLag {
-	var states []sharestate.State
-	var backlogs []sharestate.Backlog
-	each(func(s sharestate.Summary) {
+func askForShareLags(p *Page, shown shownGroups, each func(func(deliverystate.Summary)), name func(ids.TopicID) (string, bool), ends func([]deliverystate.Backlog) []groupcoord.LogEnd) map[groupPartition]shareLag {
+	var states []deliverystate.State
+	var backlogs []deliverystate.Backlog
+	each(func(s deliverystate.Summary) {
 		if s.HasLag() && shown.has(s.Backlog.Group) { // without a lag, the group has not read from the partition yet
 			states, backlogs = append(states, s.State), append(backlogs, s.Backlog)
 		}

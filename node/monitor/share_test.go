@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/gregorbroker/gregor/groupcoord"
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
@@ -16,15 +16,15 @@ var shareTopic = ids.TopicID{1}
 func shareTopicName(id ids.TopicID) (string, bool) { return "t", id == shareTopic }
 
 func TestLagOfShareGroups(t *testing.T) {
-	each := func(f func(sharestate.Summary)) {
-		state := func(topic ids.TopicID, partition int32, s sharestate.State) {
-			f(sharestate.Summary{Backlog: sharestate.Backlog{Key: sharestate.Key{Group: "g", TopicID: topic, Partition: partition}, Ranges: s.Unfinished()}, State: s})
+	each := func(f func(deliverystate.Summary)) {
+		state := func(topic ids.TopicID, partition int32, s deliverystate.State) {
+			f(deliverystate.Summary{Backlog: deliverystate.Backlog{Key: deliverystate.Key{Group: "g", TopicID: topic, Partition: partition}, Ranges: s.Unfinished()}, State: s})
 		}
-		state(shareTopic, 0, sharestate.State{StartOffset: 4, DeliveryCompleteCount: 2})
-		state(shareTopic, 1, sharestate.State{StartOffset: -1, DeliveryCompleteCount: -1})
-		state(ids.TopicID{2}, 0, sharestate.State{}) // the topic was deleted
+		state(shareTopic, 0, deliverystate.State{StartOffset: 4, DeliveryCompleteCount: 2})
+		state(shareTopic, 1, deliverystate.State{StartOffset: -1, DeliveryCompleteCount: -1})
+		state(ids.TopicID{2}, 0, deliverystate.State{}) // the topic was deleted
 	}
-	got := page(t, ShareLag(1<<30, each, shareTopicName, func(list []sharestate.Backlog) []groupcoord.LogEnd {
+	got := page(t, ShareLag(1<<30, each, shareTopicName, func(list []deliverystate.Backlog) []groupcoord.LogEnd {
 		return slices.Repeat([]groupcoord.LogEnd{{Offset: 10}}, len(list))
 	}, func([]extensions.Position) map[extensions.Position]int64 {
 		return map[extensions.Position]int64{{TopicPartition: ids.TopicPartition{Topic: "t"}, Offset: 4}: 2000}

@@ -9,12 +9,12 @@ import (
 // apply to them. The call ResumeLetters has the same number.
 const LetterTag Flag = 1_000_003
 
-// These payloads are the state of queues' cores. Packages claims, sharestate and backlog bind them.
+// These payloads are the state of queues' cores. Packages claims, deliverystate and backlog bind them.
 const (
 	// ClaimsTag has the claims.Request and the claims.Reply of the call Claim.
 	ClaimsTag Unbound = 1_000_004
 	// CheckpointTag of a partition in WriteShareGroupState, and unasked in the response to ReadShareGroupState, has a
-	// sharestate.Checkpoint. Only groups with scheduled jobs have one.
+	// deliverystate.Checkpoint. Only groups with scheduled jobs have one.
 	CheckpointTag Unbound = 1_000_009
 	// BacklogTag of ListOffsets has []backlog.Query, and []backlog.Result in the response.
 	BacklogTag Unbound = 1_000_020

@@ -304,7 +304,7 @@ type ShareSnapshotValue struct {
 	CreateTimestamp       int64
 	WriteTimestamp        int64
 	StateBatches          []SnapshotBatch
-	// Only gregor writes this field, for groups with scheduled jobs. It has a sharestate.Checkpoint.
+	// Only gregor writes this field, for groups with scheduled jobs. It has a deliverystate.Checkpoint.
 	Checkpoint []byte // tag 10000
 }
 
@@ -473,7 +473,7 @@ type ShareUpdateValue struct {
 	StartOffset           ids.Offset
 	DeliveryCompleteCount int32 // tag 0, default -1
 	StateBatches          []UpdateBatch
-	// Only gregor writes this field, for groups with scheduled jobs. It has a sharestate.Checkpoint.
+	// Only gregor writes this field, for groups with scheduled jobs. It has a deliverystate.Checkpoint.
 	Checkpoint []byte // tag 10000
 }
 

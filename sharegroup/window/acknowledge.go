@@ -4,7 +4,7 @@ import (
 	"errors"
 	"iter"
 
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/protocol/jobformat"
 )
@@ -65,7 +65,7 @@ func (a *Ack) parts(start ids.Offset) iter.Seq[part] {
 // that a group that takes late answers applies the valid ones beside ErrRecordState. The caller stores the changes and
 // then calls Stored. Renewals are effective at once. Records before the window are ignored: they are finished, or were
 // removed from the log.
-func (w *Window) Acknowledge(member string, acks []Ack, s *Settings, now int64) (_ []sharestate.Batch, refused error) {
+func (w *Window) Acknowledge(member string, acks []Ack, s *Settings, now int64) (_ []deliverystate.Batch, refused error) {
 	acks = w.withoutRevoked(member, acks)
 	next := ids.Offset(0)
 	for i := range acks {
@@ -175,7 +175,7 @@ func (r *record) afterRelease(s *Settings) state {
 // Stored completes acknowledgements. The parameter `changes` is the result of Acknowledge or Abort, and `ok` is
 // true if these changes were stored. If they were not stored, the member still has the records. The
 // deadline of the records may have passed meanwhile, or a delay may have begun, so the caller must call Expire.
-func (w *Window) Stored(changes []sharestate.Batch, ok bool, s *Settings, now int64) {
+func (w *Window) Stored(changes []deliverystate.Batch, ok bool, s *Settings, now int64) {
 	for _, c := range changes {
 		runs := w.runsBetween(c.First, c.Last+1)
 		for i := range runs {

@@ -3,7 +3,7 @@ package window
 import (
 	"math"
 
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/protocol/jobformat"
 )
@@ -103,7 +103,7 @@ func (w *Window) MembersSince(ms int64, s *Settings) (members []string) {
 // batches in the returned range. The parameter `from` is the start of this range. If no batch contains
 // an offset, compaction has removed the record. Acquire archives such records and the records of
 // aborted batches. The result `skipped` contains these changes.
-func (w *Window) Acquire(r *Request, s *Settings, from ids.Offset, batches []Batch) (got []Acquired, skipped []sharestate.Batch) {
+func (w *Window) Acquire(r *Request, s *Settings, from ids.Offset, batches []Batch) (got []Acquired, skipped []deliverystate.Batch) {
 	a := acquisition{Request: *r, w: w, s: s, pos: max(from, w.Start()), left: ids.Offset(r.MaxRecords)}
 	if s.HasOptions() {
 		a.Exact = true

@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -15,15 +15,15 @@ const maxCheckpointBatches = 2 * (maxUnfinished + refillRecords)
 
 // Update returns the write that stores changes of the window. The caller sets its epochs and its sequence, and calls
 // CheckpointFailed if it has a checkpoint and fails.
-func (w *Window) Update(changes []sharestate.Batch) sharestate.State {
-	var u sharestate.State
+func (w *Window) Update(changes []deliverystate.Batch) deliverystate.State {
+	var u deliverystate.State
 	if p := w.parked; p == nil {
 		u.Batches = w.Merge()
 	} else if p.end > 0 && (w.unmerged() > maxUnmerged || p.unstored > maxUnfinished || p.partial && !p.loading() && p.count <= maxUnfinished/2) {
 		u.Batches, u.Checkpoint = w.checkpoint(p.count <= maxUnfinished)
 	}
 	if len(u.Batches) > 0 {
-		changes = sharestate.Combine(u.Batches, changes, ids.NoOffset)
+		changes = deliverystate.Combine(u.Batches, changes, ids.NoOffset)
 	}
 	u.StartOffset, u.DeliveryCompleteCount, u.Batches = w.Start(), w.Finished(), changes
 	return u
@@ -38,7 +38,7 @@ func (w *Window) CheckpointFailed() {
 
 // checkpoint returns the whole state of a window that parks records. If `complete` is true and there is room, the batches
 // also have the finished records that the checkpoint implies, for brokers that ignore it.
-func (w *Window) checkpoint(complete bool) ([]sharestate.Batch, sharestate.Checkpoint) {
+func (w *Window) checkpoint(complete bool) ([]deliverystate.Batch, deliverystate.Checkpoint) {
 	p := w.parked
 	w.implyFinished()
 	out := p.batches(&w.runList, complete)
@@ -46,7 +46,7 @@ func (w *Window) checkpoint(complete bool) ([]sharestate.Batch, sharestate.Check
 		out, complete = p.batches(&w.runList, false), false
 	}
 	p.unstored, p.partial = 0, p.loading() || !complete && p.count > maxUnfinished/2
-	c := sharestate.Checkpoint{End: p.end, Mark: p.mark}
+	c := deliverystate.Checkpoint{End: p.end, Mark: p.mark}
 	if p.fullFrom < p.end {
 		c.End, c.FullEnd = p.fullFrom, p.end
 	}

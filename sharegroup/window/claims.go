@@ -3,7 +3,7 @@ package window
 import (
 	"errors"
 
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -68,7 +68,7 @@ func (w *Window) Restore(id string, ranges []Range) {
 // Abort releases the records of a claim. The caller stores the changes and then calls Stored. The records stay claimed
 // until then, and also if the changes could not be stored. The result does not contain records whose changes are already
 // being stored.
-func (w *Window) Abort(id string, s *Settings) []sharestate.Batch {
+func (w *Window) Abort(id string, s *Settings) []deliverystate.Batch {
 	var out changes
 	for i := range w.runs {
 		r := &w.runs[i]

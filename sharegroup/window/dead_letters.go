@@ -3,7 +3,7 @@ package window
 import (
 	"math"
 
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/protocol/jobformat"
 )
@@ -29,7 +29,7 @@ func (w *Window) DeadLetters() (out []DeadLetter) {
 // Merge returns changes that join the stored batches of finished records after waiting dead letters. Without
 // them, the stored state would grow with each change of the delivery count. The coordinator keeps the higher
 // count, so these changes have the highest one.
-func (w *Window) Merge() []sharestate.Batch {
+func (w *Window) Merge() []deliverystate.Batch {
 	var out changes
 	if from := max(w.merged, w.Start()); from < w.front {
 		for i := w.find(from); i < len(w.runs) && w.runs[i].first < w.front; i++ {
@@ -47,7 +47,7 @@ func (w *Window) Merge() []sharestate.Batch {
 
 // Archive changes the state of the given records to archived. DeadLetters has returned these records
 // before.
-func (w *Window) Archive(letters []DeadLetter) []sharestate.Batch {
+func (w *Window) Archive(letters []DeadLetter) []deliverystate.Batch {
 	var out changes
 	for _, l := range letters {
 		runs := w.runsBetween(l.First, l.Last+1)

@@ -3,11 +3,11 @@ package window
 import (
 	"math"
 
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 )
 
 // Release is called when a member has left. It releases the records that the member has acquired.
-func (w *Window) Release(member string, s *Settings, now int64) []sharestate.Batch {
+func (w *Window) Release(member string, s *Settings, now int64) []deliverystate.Batch {
 	var out changes
 	for i := range w.runs {
 		if r := &w.runs[i]; r.locked() && r.member == member {
@@ -20,7 +20,7 @@ func (w *Window) Release(member string, s *Settings, now int64) []sharestate.Bat
 
 // Expire releases the records whose lock has expired, and ends the delays that have passed. The result `due` is true if
 // a delay has ended. The result `next` is the time of the next such event, or math.MaxInt64. Times are in ms.
-func (w *Window) Expire(now int64, s *Settings, g Grace) (_ []sharestate.Batch, due bool, next int64) {
+func (w *Window) Expire(now int64, s *Settings, g Grace) (_ []deliverystate.Batch, due bool, next int64) {
 	var expired changes
 	next = math.MaxInt64
 	for i := range w.runs {

@@ -1,6 +1,6 @@
 package window
 
-import "github.com/gregorbroker/gregor/groupcoord/sharestate"
+import "github.com/gregorbroker/gregor/groupcoord/deliverystate"
 
 // In a group with an order or long jobs, the leader stores each delivery count before the member gets the record. Kafka's format has
 // no place for the member or the time, and does not tell a locked record from a released one. The next leader therefore
@@ -10,7 +10,7 @@ import "github.com/gregorbroker/gregor/groupcoord/sharestate"
 const unknownMember = ""
 
 // Deliveries returns the changes that must be stored before a member of such a group gets its records.
-func Deliveries(got []Acquired) []sharestate.Batch {
+func Deliveries(got []Acquired) []deliverystate.Batch {
 	var out changes
 	for _, g := range got {
 		out.add(g.First, g.Last+1, available, g.Deliveries)

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"math"
 
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/protocol/jobformat"
@@ -175,7 +175,7 @@ func (w *Window) cancelled() (n int) {
 // Skip gives a record up, like a rejection. `inLog` describes the record if it is not due, and is nil otherwise. The caller
 // stores the changes and then calls Stored. The record is locked until then, so that its key does not continue before the
 // change is stored.
-func (w *Window) Skip(off ids.Offset, inLog *Waiting, s *Settings) ([]sharestate.Batch, error) {
+func (w *Window) Skip(off ids.Offset, inLog *Waiting, s *Settings) ([]deliverystate.Batch, error) {
 	r, err := w.movable(off)
 	if err == ErrNotBegun {
 		err = w.unseenError(inLog)
@@ -199,7 +199,7 @@ func (w *Window) Skip(off ids.Offset, inLog *Waiting, s *Settings) ([]sharestate
 // one that is too old. `inLog` is as for Skip.
 //
 // An election before that delivery ends the exemption from the maximum age.
-func (w *Window) Retry(off ids.Offset, inLog *Waiting, s *Settings) ([]sharestate.Batch, error) {
+func (w *Window) Retry(off ids.Offset, inLog *Waiting, s *Settings) ([]deliverystate.Batch, error) {
 	r, err := w.movable(off)
 	if err == ErrNotBegun {
 		err = w.unseenError(inLog)

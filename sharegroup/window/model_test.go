@@ -7,7 +7,7 @@ import (
 	"testing"
 	"unsafe"
 
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -31,19 +31,19 @@ type model struct {
 	start   ids.Offset
 	records map[ids.Offset]*modelRecord
 	log     []Batch                     // with gaps, as after a compaction
-	writes  [][]sharestate.Batch        // acknowledgements that are being stored
+	writes  [][]deliverystate.Batch        // acknowledgements that are being stored
 	stored  map[ids.Offset]storedRecord // the state that the coordinator has stored
 }
 
 type storedRecord struct {
-	state      sharestate.DeliveryState
+	state      deliverystate.DeliveryState
 	deliveries int16
 }
 
 func (m *model) covered() ids.Offset { return m.start + ids.Offset(len(m.records)) }
 
 // store writes changes to m.stored, as the coordinator would store them.
-func (m *model) store(changes []sharestate.Batch) {
+func (m *model) store(changes []deliverystate.Batch) {
 	for _, c := range changes {
 		for o := c.First; o <= c.Last; o++ {
 			if m.stored[o].deliveries < math.MaxInt16 {
@@ -296,7 +296,7 @@ func (m *model) truncate() {
 	for o := m.start; o < start; o++ {
 		if r := m.records[o]; r == nil || r.state < acknowledged && r.next != archiving {
 			m.records[o] = &modelRecord{state: archived, next: archived}
-			m.stored[o] = storedRecord{sharestate.Archived, math.MaxInt16} // a write in progress does not undo this
+			m.stored[o] = storedRecord{deliverystate.Archived, math.MaxInt16} // a write in progress does not undo this
 		}
 	}
 }
@@ -307,10 +307,10 @@ func (m *model) reload() {
 	if len(m.writes) > 0 {
 		return
 	}
-	s := &sharestate.State{StartOffset: m.start}
+	s := &deliverystate.State{StartOffset: m.start}
 	for o := m.start; o < m.covered(); o++ {
 		if b, ok := m.stored[o]; ok {
-			s.Batches = append(s.Batches, sharestate.Batch{First: o, Last: o, DeliveryState: b.state, DeliveryCount: b.deliveries})
+			s.Batches = append(s.Batches, deliverystate.Batch{First: o, Last: o, DeliveryState: b.state, DeliveryCount: b.deliveries})
 		}
 	}
 	m.w = New(s)
@@ -323,14 +323,14 @@ func (m *model) reload() {
 		switch {
 		case o >= end:
 			delete(m.records, o)
-		case b.state == sharestate.Available:
+		case b.state == deliverystate.Available:
 			if r.state >= acknowledged {
 				m.t.Fatalf("record %d was finished, but is stored as available", o)
 			}
 			*r = modelRecord{deliveries: b.deliveries}
-		case b.state == sharestate.Acknowledged && r.state == archived: // by Merge
+		case b.state == deliverystate.Acknowledged && r.state == archived: // by Merge
 			r.state, r.next = acknowledged, acknowledged
-		case b.state == sharestate.Archived && r.state == acknowledged:
+		case b.state == deliverystate.Archived && r.state == acknowledged:
 			r.state, r.next = archived, archived
 		}
 	}
@@ -353,7 +353,7 @@ func TestWindowFollowsTheNaiveModel(t *testing.T) {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		t.Logf("seed %d", seed)
 		m := &model{
-			t: t, rng: rng, w: New(&sharestate.State{}), records: map[ids.Offset]*modelRecord{}, log: randomLog(rng, 20_000), stored: map[ids.Offset]storedRecord{},
+			t: t, rng: rng, w: New(&deliverystate.State{}), records: map[ids.Offset]*modelRecord{}, log: randomLog(rng, 20_000), stored: map[ids.Offset]storedRecord{},
 			s: Settings{LockMs: 100, MaxDeliveries: int16(2 + rng.IntN(6)), MaxRecords: int32(20 + rng.IntN(200)), Renew: rng.IntN(2) == 0, DeadLetters: rng.IntN(2) == 0},
 		}
 		for range 2_000 {

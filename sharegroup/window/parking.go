@@ -4,7 +4,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -40,7 +40,7 @@ type parking struct {
 	end ids.Offset // the times of the records from here on were never read
 	reading
 	exceptions []exception
-	unread     sharestate.Range // the part of a loaded checkpoint whose times must be read again; `mark` stays until then
+	unread     deliverystate.Range // the part of a loaded checkpoint whose times must be read again; `mark` stays until then
 	clockMs    int64            // the system time minus the time of locks
 
 	unstored int  // records that were parked since the last checkpoint
@@ -49,14 +49,14 @@ type parking struct {
 
 // reading says which records before parking.end wait, by their times.
 type reading struct {
-	mark sharestate.Due
+	mark deliverystate.Due
 	// fullFrom is the offset from which all spellings of a time count. It is math.MaxInt64 until a record needs that, so
 	// that the checkpoints of other groups keep their short form.
 	fullFrom ids.Offset
 }
 
 // waits returns the time that counts for a record, and reports whether it is after the mark.
-func (r reading) waits(t Time) (sharestate.Due, bool) {
+func (r reading) waits(t Time) (deliverystate.Due, bool) {
 	if t.Offset < r.fullFrom {
 		t.Ms = t.CanonicalMs
 	}
@@ -64,9 +64,9 @@ func (r reading) waits(t Time) (sharestate.Due, bool) {
 }
 
 // loadParking returns the state for a checkpoint of a window that begins at an offset.
-func loadParking(c sharestate.Checkpoint, start ids.Offset) *parking {
+func loadParking(c deliverystate.Checkpoint, start ids.Offset) *parking {
 	p := &parking{end: c.Limit(), reading: reading{c.Mark, math.MaxInt64}, partial: true}
-	p.unread = sharestate.Range{From: start, To: p.end}
+	p.unread = deliverystate.Range{From: start, To: p.end}
 	if c.FullEnd > 0 {
 		p.fullFrom = c.End
 	}
@@ -76,7 +76,7 @@ func loadParking(c sharestate.Checkpoint, start ids.Offset) *parking {
 // exception is a range with records that are after the mark but not parked, such as a cancelled job.
 type exception struct {
 	Range
-	latest sharestate.Due
+	latest deliverystate.Due
 }
 
 // impliedRecord is the state of the offsets that are finished unless they are parked.
@@ -119,7 +119,7 @@ func (p *parking) mayContain(from, to ids.Offset) bool {
 
 // Refill is the work of one round, in which the caller gives the times of these ranges to AddTimes. Both may be empty.
 type Refill struct {
-	Old, New sharestate.Range
+	Old, New deliverystate.Range
 	Returned bool // parked records have become available
 }
 
@@ -139,7 +139,7 @@ func (w *Window) Unpark(s *Settings, systemMs, now int64) (r Refill) {
 	p.clockMs, p.end = systemMs-now, p.passFinished(&w.runList, p.end, w.end)
 	if p.loading() {
 		p.unread.From = p.passFinished(&w.runList, p.unread.From, p.unread.To)
-		r.Old = sharestate.Range{From: p.unread.From, To: min(p.unread.To, p.unread.From+MaxKeys)}
+		r.Old = deliverystate.Range{From: p.unread.From, To: min(p.unread.To, p.unread.From+MaxKeys)}
 	}
 	isLeftOver := func(r run) bool { return r.free() && r.deliveries == 0 && r.first < p.end }
 	if s.Order == Unordered && slices.ContainsFunc(w.runs, isLeftOver) {
@@ -149,7 +149,7 @@ func (w *Window) Unpark(s *Settings, systemMs, now int64) (r Refill) {
 		w.ForgetKeys() // the order was set after these records were parked
 	}
 	if s.Parks() && !w.Full(s) {
-		r.New = sharestate.Range{From: p.end, To: p.end + refillRecords}
+		r.New = deliverystate.Range{From: p.end, To: p.end + refillRecords}
 	}
 	return r
 }
@@ -178,14 +178,14 @@ func (p *parking) unparkDue(l *runList, s *Settings, systemMs int64) (returned b
 		p.unpark(l, p.earliest)
 		returned = true
 	}
-	if now := (sharestate.Due{Ms: systemMs, Offset: math.MaxInt64}); !p.loading() && now.After(p.mark) {
+	if now := (deliverystate.Due{Ms: systemMs, Offset: math.MaxInt64}); !p.loading() && now.After(p.mark) {
 		p.mark = now
 	}
 	return returned
 }
 
 // unpark makes a parked record available.
-func (p *parking) unpark(l *runList, d sharestate.Due) *run {
+func (p *parking) unpark(l *runList, d deliverystate.Due) *run {
 	if p.remove(d.Offset, d.Offset+1); d.After(p.mark) {
 		p.exceptions = append(p.exceptions, exception{Range{d.Offset, d.Offset}, d})
 	}
@@ -231,7 +231,7 @@ func (p *parking) passFinished(l *runList, from, to ids.Offset) ids.Offset {
 	if r := &l.runs[i]; !r.finished() || r.implied || end-from < longRun || len(p.exceptions) >= maxExceptions/3 {
 		return from
 	}
-	p.exceptions = append(p.exceptions, exception{Range{from, end - 1}, sharestate.Due{Ms: math.MaxInt64}})
+	p.exceptions = append(p.exceptions, exception{Range{from, end - 1}, deliverystate.Due{Ms: math.MaxInt64}})
 	return end
 }
 
@@ -290,7 +290,7 @@ func (p *parking) addNewTimes(l *runList, read []Time, to ids.Offset, s *Setting
 }
 
 // newWaiting returns the records from parking.end on that are after the mark. It sets fullFrom if one of them needs that.
-func (p *parking) newWaiting(times []Time) (out []sharestate.Due) {
+func (p *parking) newWaiting(times []Time) (out []deliverystate.Due) {
 	for _, t := range times {
 		if t.Offset < p.end {
 			continue
@@ -306,7 +306,7 @@ func (p *parking) newWaiting(times []Time) (out []sharestate.Due) {
 }
 
 // park parks a record of the i-th run.
-func (p *parking) park(l *runList, d sharestate.Due, i int) {
+func (p *parking) park(l *runList, d deliverystate.Due, i int) {
 	p.add(d)
 	p.unstored++
 	if r := &l.runs[i]; i == 0 || r.first < d.Offset || !l.runs[i-1].implied {
@@ -317,7 +317,7 @@ func (p *parking) park(l *runList, d sharestate.Due, i int) {
 }
 
 // except adds a record of the run r to the exceptions.
-func (p *parking) except(d sharestate.Due, r *run) {
+func (p *parking) except(d deliverystate.Due, r *run) {
 	if n := len(p.exceptions); n > 0 && r.finished() {
 		if e := &p.exceptions[n-1]; r.first <= e.Last && e.Last < d.Offset {
 			if e.Last = d.Offset; d.After(e.latest) {

@@ -8,7 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/protocol/jobformat"
 )
@@ -40,8 +40,8 @@ type queueModel struct {
 	now     int64
 	log     []Batch
 	jobs    []job // by offset
-	writes  [][]sharestate.Batch
-	stored  sharestate.State
+	writes  [][]deliverystate.Batch
+	stored  deliverystate.State
 	covered int  // the first writes, which a checkpoint has replaced
 	timed   int  // 0: no settings with times; 1: any; 2: mostly those that park
 	gaveUp  bool // the last fetch has given a job up
@@ -57,7 +57,7 @@ func (m *queueModel) near() ids.Offset {
 
 func (m *queueModel) has(o ids.Offset) bool { return int(o) < len(m.jobs) }
 
-func (m *queueModel) store(changes []sharestate.Batch) {
+func (m *queueModel) store(changes []deliverystate.Batch) {
 	u := m.w.Update(changes)
 	if m.stored.Apply(u); u.Checkpoint.Limit() > 0 {
 		m.covered = len(m.writes)
@@ -332,7 +332,7 @@ func (m *queueModel) claim() {
 		m.Fatalf("%s claims %v, which is %+v: %v", id, g, jobs, err)
 	}
 	if valid { // as a leader does before it confirms a claim, so that the next one does not park these records
-		m.store([]sharestate.Batch{{First: g.First, Last: g.Last, DeliveryCount: 1}})
+		m.store([]deliverystate.Batch{{First: g.First, Last: g.Last, DeliveryCount: 1}})
 	}
 	for i := range jobs {
 		if j := &jobs[i]; valid {
@@ -399,7 +399,7 @@ func (m *queueModel) endClaim() {
 		case j.next != claimed || j.owner != id:
 		case commit:
 			m.w.Commit([]Range{{o, o}})
-			m.store([]sharestate.Batch{{First: o, Last: o, DeliveryState: sharestate.Acknowledged, DeliveryCount: math.MaxInt16}})
+			m.store([]deliverystate.Batch{{First: o, Last: o, DeliveryState: deliverystate.Acknowledged, DeliveryCount: math.MaxInt16}})
 			m.become(j, acknowledged)
 		default:
 			j.next = m.afterRelease(j, false)
@@ -553,7 +553,7 @@ func (m *queueModel) compare() {
 
 func TestQueueFollowsTheNaiveModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		m := &queueModel{T: t, w: New(&sharestate.State{})}
+		m := &queueModel{T: t, w: New(&deliverystate.State{})}
 		m.s = Settings{LockMs: 100, MaxDeliveries: int16(2 + m.n(4)), MaxRecords: int32(5 + m.n(30)), DeadLetters: m.n(1) == 0, MaxBackoffMs: 70}
 		m.timed = m.n(2)
 		m.configure()

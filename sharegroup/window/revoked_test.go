@@ -4,18 +4,18 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 )
 
 func TestRangeWithARetriedRecord(t *testing.T) {
-	first := sharestate.Batch{DeliveryState: sharestate.Acknowledged, DeliveryCount: 1}
+	first := deliverystate.Batch{DeliveryState: deliverystate.Acknowledged, DeliveryCount: 1}
 	for _, c := range []struct {
 		perKey int32
 		types  []int8
-		last   sharestate.DeliveryState
-	}{{0, []int8{Accept}, sharestate.Acknowledged}, {0, []int8{Accept, Accept, Reject}, sharestate.Archived}, {perKey: 3, types: []int8{Accept}}} {
-		w, s := New(&sharestate.State{}), &Settings{LockMs: 100, MaxDeliveries: 5, MaxRecords: 10, PerKey: c.perKey}
-		want := []sharestate.Batch{first, {First: 2, Last: 2, DeliveryState: c.last, DeliveryCount: 1}}
+		last   deliverystate.DeliveryState
+	}{{0, []int8{Accept}, deliverystate.Acknowledged}, {0, []int8{Accept, Accept, Reject}, deliverystate.Archived}, {perKey: 3, types: []int8{Accept}}} {
+		w, s := New(&deliverystate.State{}), &Settings{LockMs: 100, MaxDeliveries: 5, MaxRecords: 10, PerKey: c.perKey}
+		want := []deliverystate.Batch{first, {First: 2, Last: 2, DeliveryState: c.last, DeliveryCount: 1}}
 		if c.perKey > 0 { // record 2 must not overtake record 1
 			s.Order, want = ByPartition, nil
 		}

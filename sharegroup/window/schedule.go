@@ -3,7 +3,7 @@ package window
 import (
 	"slices"
 
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/jobformat"
 )
@@ -59,8 +59,8 @@ func (s Schedule) UsesHeader(r *batch.Record) bool {
 // Time is a record with the time in its header. The results for a record must never change, because stored checkpoints
 // depend on them.
 type Time struct {
-	sharestate.Due
-	// CanonicalMs is the time if only whole milliseconds and RFC 3339 are read, as before sharestate.Checkpoint.End.
+	deliverystate.Due
+	// CanonicalMs is the time if only whole milliseconds and RFC 3339 are read, as before deliverystate.Checkpoint.End.
 	CanonicalMs int64
 }
 
@@ -69,7 +69,7 @@ const noTime = -1
 
 // HeaderTime returns the time in the header of a record. The times are negative if it has none that can be read.
 func HeaderTime(r *batch.Record) Time {
-	t := Time{sharestate.Due{Ms: noTime, Offset: r.Offset}, noTime}
+	t := Time{deliverystate.Due{Ms: noTime, Offset: r.Offset}, noTime}
 	text, found := deliverAt(r)
 	if !found {
 		return t

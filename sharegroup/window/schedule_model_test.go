@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/protocol/jobformat"
 )
@@ -70,7 +70,7 @@ func (m *queueModel) inTimetable(o ids.Offset) bool {
 }
 
 func (m *queueModel) time(o ids.Offset) Time {
-	t := Time{sharestate.Due{Ms: noTime, Offset: o}, noTime}
+	t := Time{deliverystate.Due{Ms: noTime, Offset: o}, noTime}
 	if j := &m.jobs[o]; j.header > 0 && j.spelled {
 		t.Ms = j.header
 	} else if j.header > 0 {
@@ -111,15 +111,15 @@ func (m *queueModel) readShortForm() {
 	c := m.stored.Checkpoint
 	for i, j := range m.jobs {
 		o := ids.Offset(i)
-		listed := slices.ContainsFunc(m.stored.Batches, func(b sharestate.Batch) bool { return b.First <= o && o <= b.Last })
-		afterMark := sharestate.Due{Ms: m.time(o).CanonicalMs, Offset: o}.After(c.Mark)
+		listed := slices.ContainsFunc(m.stored.Batches, func(b deliverystate.Batch) bool { return b.First <= o && o <= b.Last })
+		afterMark := deliverystate.Due{Ms: m.time(o).CanonicalMs, Offset: o}.After(c.Mark)
 		if j.next < acknowledged && o < c.End && !listed && !afterMark {
 			m.Fatalf("the short form loses job %d, which is %+v, with %+v", o, j, c)
 		}
 	}
 }
 
-func (m *queueModel) readTimes(r sharestate.Range) bool {
+func (m *queueModel) readTimes(r deliverystate.Range) bool {
 	if r.From >= r.To || !m.has(r.From) {
 		return false
 	}
@@ -195,7 +195,7 @@ func (m *queueModel) checkpoint() {
 	if m.w.parked == nil || m.w.parked.end == 0 {
 		return
 	}
-	var u sharestate.State
+	var u deliverystate.State
 	complete := m.n(2) == 2
 	u.Batches, u.Checkpoint = m.w.checkpoint(complete)
 	u.StartOffset, m.covered = m.w.Start(), len(m.writes)
@@ -208,7 +208,7 @@ func (m *queueModel) checkpoint() {
 func (m *queueModel) readWithoutCheckpoint(exact bool) {
 	ranges := m.stored.Unfinished()
 	for o, j := range m.jobs {
-		unfinished := slices.ContainsFunc(ranges, func(r sharestate.Range) bool { return int(r.From) <= o && ids.Offset(o) < r.To })
+		unfinished := slices.ContainsFunc(ranges, func(r deliverystate.Range) bool { return int(r.From) <= o && ids.Offset(o) < r.To })
 		if want := j.next < acknowledged; unfinished != want && (want || exact) {
 			m.Fatalf("job %d is %+v, but Kafka finds these unfinished: %v", o, j, ranges)
 		}
@@ -217,17 +217,17 @@ func (m *queueModel) readWithoutCheckpoint(exact bool) {
 
 func TestTimetableFollowsASlice(t *testing.T) {
 	var table timetable
-	var want []sharestate.Due
+	var want []deliverystate.Due
 	rnd, next := rand.New(rand.NewPCG(1, 1)), []ids.Offset{0, 10_000, 20_000}
 	for step := range 9000 {
 		from := ids.Offset(rnd.IntN(30_000))
 		to := from + 1<<rnd.IntN(7)
-		within := func(d sharestate.Due) bool { return from <= d.Offset && d.Offset < to }
+		within := func(d deliverystate.Due) bool { return from <= d.Offset && d.Offset < to }
 		if _, found := table.first(from, to); found != slices.ContainsFunc(want, within) {
 			t.Fatalf("step %d: a record in [%d, %d): %v", step, from, to, found)
 		}
 		if i := rnd.IntN(3); step < 6000 && step%50 != 0 {
-			d := sharestate.Due{Ms: rnd.Int64N(1000), Offset: next[i]}
+			d := deliverystate.Due{Ms: rnd.Int64N(1000), Offset: next[i]}
 			table.add(d)
 			want, next[i] = append(want, d), next[i]+3
 		} else {
@@ -244,13 +244,13 @@ func TestTimetableFollowsASlice(t *testing.T) {
 // brokers, the batches say everything.
 func TestParkedRecordsAreBounded(t *testing.T) {
 	for hasKafka, limit := range map[bool]int64{true: maxUnfinished, false: MaxParked} {
-		var stored sharestate.State
+		var stored deliverystate.State
 		w, s := New(&stored), &Settings{LockMs: 100, MaxDeliveries: 5, MaxRecords: 2000, Schedule: Schedule{ByHeader: true}, KafkaBrokers: hasKafka}
 		for r := w.Unpark(s, 1, 1).New; r.From < r.To; r = w.Unpark(s, 1, 1).New {
 			var times []Time
 			for o := r.From; o < r.To; o++ {
 				if o%2 == 0 || o > 100_000 {
-					times = append(times, Time{sharestate.Due{Ms: 2, Offset: o}, 2})
+					times = append(times, Time{deliverystate.Due{Ms: 2, Offset: o}, 2})
 				}
 			}
 			w.AddTimes(times, r.From, r.To, s)
@@ -273,9 +273,9 @@ func TestParkedRecordsAreBounded(t *testing.T) {
 
 // A state without a checkpoint has a long finished run, whose times are not read. Its jobs may have been cancelled.
 func TestLongFinishedRunIsNotRead(t *testing.T) {
-	w := New(&sharestate.State{Batches: []sharestate.Batch{{First: 1, Last: 1 << 30, DeliveryState: sharestate.Archived}}})
+	w := New(&deliverystate.State{Batches: []deliverystate.Batch{{First: 1, Last: 1 << 30, DeliveryState: deliverystate.Archived}}})
 	s := &Settings{Schedule: Schedule{ByHeader: true}}
-	w.AddTimes([]Time{{sharestate.Due{Ms: 9}, 9}}, w.Unpark(s, 1, 1).New.From, 10, s)
+	w.AddTimes([]Time{{deliverystate.Due{Ms: 9}, 9}}, w.Unpark(s, 1, 1).New.From, 10, s)
 	next := w.Unpark(s, 1, 1).New.From
 	if batches, _ := w.checkpoint(false); next != 1<<30+1 || len(batches) != 1 {
 		t.Fatalf("the next read is at %d, and the checkpoint has %v", next, batches)

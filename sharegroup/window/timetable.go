@@ -4,7 +4,7 @@ import (
 	"slices"
 	"sort"
 
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -15,15 +15,15 @@ const pageSize = 1024
 type timetable struct {
 	pages    []page // by offset; none is empty
 	count    int
-	earliest sharestate.Due // valid if count > 0
+	earliest deliverystate.Due // valid if count > 0
 }
 
 type page struct {
-	records  []sharestate.Due // by offset
-	earliest sharestate.Due
+	records  []deliverystate.Due // by offset
+	earliest deliverystate.Due
 }
 
-func earlier(a, b sharestate.Due) sharestate.Due {
+func earlier(a, b deliverystate.Due) deliverystate.Due {
 	if a.After(b) {
 		return b
 	}
@@ -41,7 +41,7 @@ func (t *timetable) search(off ids.Offset) (i, j int) {
 }
 
 // first returns the first record in [from, to).
-func (t *timetable) first(from, to ids.Offset) (d sharestate.Due, found bool) {
+func (t *timetable) first(from, to ids.Offset) (d deliverystate.Due, found bool) {
 	i, j := t.search(from)
 	if i == len(t.pages) {
 		return d, false
@@ -51,7 +51,7 @@ func (t *timetable) first(from, to ids.Offset) (d sharestate.Due, found bool) {
 }
 
 // add adds a record whose offset is not in the set. Records that are added in the order of their offsets fill whole pages.
-func (t *timetable) add(d sharestate.Due) {
+func (t *timetable) add(d deliverystate.Due) {
 	i, j := t.search(d.Offset)
 	if j > 0 {
 		list := t.pages[i].records
@@ -71,7 +71,7 @@ func (t *timetable) add(d sharestate.Due) {
 	}
 }
 
-func newPage(records []sharestate.Due) page {
+func newPage(records []deliverystate.Due) page {
 	p := page{records, records[0]}
 	for _, d := range records {
 		p.earliest = earlier(p.earliest, d)

@@ -64,7 +64,7 @@ package window
 import (
 	"math"
 
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/protocol/jobformat"
 )
@@ -83,16 +83,16 @@ const (
 )
 
 // stored returns the form in which the state is stored. Records are never stored as acquired.
-func (s state) stored() sharestate.DeliveryState {
+func (s state) stored() deliverystate.DeliveryState {
 	switch s {
 	case archiving:
-		return sharestate.Archiving
+		return deliverystate.Archiving
 	case acknowledged:
-		return sharestate.Acknowledged
+		return deliverystate.Acknowledged
 	case archived:
-		return sharestate.Archived
+		return deliverystate.Archived
 	}
-	return sharestate.Available
+	return deliverystate.Available
 }
 
 // record is the state of a record in the window.
@@ -197,7 +197,7 @@ type Settings struct {
 	JobMs         int64 // gregor.share.job.timeout.ms; 0, or at least LockMs
 	Schedule      Schedule
 	Dispatch      bool // gregor.share.order is set, even if to none, as in each queue of gregor share create
-	KafkaBrokers  bool // a broker of the cluster would ignore a sharestate.Checkpoint; only with Schedule.ByHeader
+	KafkaBrokers  bool // a broker of the cluster would ignore a deliverystate.Checkpoint; only with Schedule.ByHeader
 }
 
 // HasOptions reports whether the group has one of gregor's settings, and thus gregor's dispatch. Other groups behave exactly as in Kafka.
@@ -229,7 +229,7 @@ const (
 
 // New returns the window for a stored state. Records between the stored batches were acquired when the
 // state was stored. In the new window they are available, unless the checkpoint describes them.
-func New(s *sharestate.State) *Window {
+func New(s *deliverystate.State) *Window {
 	w, c := &Window{runList: runList{end: s.StartOffset}}, s.Checkpoint
 	if c.Limit() > max(0, w.end) {
 		w.parked, w.overtaken = loadParking(c, w.end), true
@@ -243,10 +243,10 @@ func New(s *sharestate.State) *Window {
 		w.extend(first, record{batch: int32(first - w.end)})
 		r := record{batch: int32(b.Last - first + 1), deliveries: b.DeliveryCount}
 		switch b.DeliveryState {
-		case sharestate.Available:
-		case sharestate.Acknowledged:
+		case deliverystate.Available:
+		case deliverystate.Acknowledged:
 			r.setState(acknowledged)
-		case sharestate.Archiving:
+		case deliverystate.Archiving:
 			r.cause, r.deliveries = jobformat.SplitCount(b.DeliveryCount)
 			r.causeStored = r.cause != jobformat.Unknown
 			r.setState(archiving)
@@ -329,7 +329,7 @@ func (w *Window) settle() {
 }
 
 // changes are the state changes to store.
-type changes []sharestate.Batch
+type changes []deliverystate.Batch
 
 // add adds the change of the records in [from, to).
 func (c *changes) add(from, to ids.Offset, s state, deliveries int16) {
@@ -339,5 +339,5 @@ func (c *changes) add(from, to ids.Offset, s state, deliveries int16) {
 			return
 		}
 	}
-	*c = append(*c, sharestate.Batch{First: from, Last: to - 1, DeliveryState: s.stored(), DeliveryCount: deliveries})
+	*c = append(*c, deliverystate.Batch{First: from, Last: to - 1, DeliveryState: s.stored(), DeliveryCount: deliveries})
 }

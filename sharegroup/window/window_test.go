@@ -5,14 +5,14 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
 // As in Apache Kafka, records that were delivered often are delivered in smaller groups. In its last
 // delivery, each record is delivered alone.
 func TestRecordsNearTheLimitAreSeparated(t *testing.T) {
-	w, s := New(&sharestate.State{}), &Settings{LockMs: 1, MaxDeliveries: 10, MaxRecords: 2000}
+	w, s := New(&deliverystate.State{}), &Settings{LockMs: 1, MaxDeliveries: 10, MaxRecords: 2000}
 	var log []Batch
 	for first := ids.Offset(0); first < 512; first += 128 {
 		log = append(log, Batch{First: first, Last: first + 127})
@@ -43,8 +43,8 @@ func TestRecordsNearTheLimitAreSeparated(t *testing.T) {
 // While letters wait, the group continues. The window and the stored state grow with the letters, not with the
 // records, and the group stops before the state is too large to be stored.
 func TestWaitingDeadLettersDoNotFillTheWindow(t *testing.T) {
-	w, s := New(&sharestate.State{}), &Settings{LockMs: 100, MaxDeliveries: 5, MaxRecords: 1000, DeadLetters: true}
-	var stored []sharestate.Batch
+	w, s := New(&deliverystate.State{}), &Settings{LockMs: 100, MaxDeliveries: 5, MaxRecords: 1000, DeadLetters: true}
+	var stored []deliverystate.Batch
 	process := func(types ...int8) bool {
 		from, to := w.Next(int32(len(types)), AnyRound, s)
 		if from == to {
@@ -56,7 +56,7 @@ func TestWaitingDeadLettersDoNotFillTheWindow(t *testing.T) {
 			t.Fatal(err)
 		}
 		w.Stored(changes, true, s, 0)
-		stored = sharestate.Combine(sharestate.Combine(stored, changes, 0), w.Merge(), 0)
+		stored = deliverystate.Combine(deliverystate.Combine(stored, changes, 0), w.Merge(), 0)
 		return true
 	}
 	process(Reject)
@@ -81,7 +81,7 @@ func TestWaitingDeadLettersDoNotFillTheWindow(t *testing.T) {
 // An aborted batch uses up room in the window after Next has chosen the range. The records of the next batch for which
 // there is no room are not a gap.
 func TestRecordsBeyondTheRoomAreNotSkipped(t *testing.T) {
-	w, s := New(&sharestate.State{}), &Settings{LockMs: 1, MaxDeliveries: 5, MaxRecords: 11}
+	w, s := New(&deliverystate.State{}), &Settings{LockMs: 1, MaxDeliveries: 5, MaxRecords: 11}
 	w.Acquire(&Request{Member: "a", MaxRecords: 1}, s, 0, []Batch{{}})
 	_, skipped := w.Acquire(&Request{Member: "b", MaxRecords: 10, Exact: true}, s, 1, []Batch{{First: 1, Last: 5, Aborted: true}, {First: 6, Last: 13}, {First: 14, Last: 20}})
 	if len(skipped) != 1 || skipped[0].Last != 5 {
@@ -92,8 +92,8 @@ func TestRecordsBeyondTheRoomAreNotSkipped(t *testing.T) {
 // Every second record waits for a retry, and the others are finished in different ways. The group continues up to the
 // bound, and the stored state stays small enough for one batch.
 func TestWaitingRecordsAreBounded(t *testing.T) {
-	w, s := New(&sharestate.State{}), &Settings{LockMs: 100, MaxDeliveries: 5, MaxRecords: 2000, BackoffMs: 1000}
-	var stored []sharestate.Batch
+	w, s := New(&deliverystate.State{}), &Settings{LockMs: 100, MaxDeliveries: 5, MaxRecords: 2000, BackoffMs: 1000}
+	var stored []deliverystate.Batch
 	for {
 		from, to := w.Next(2000, AnyRound, s)
 		if from == to {
@@ -105,7 +105,7 @@ func TestWaitingRecordsAreBounded(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		stored = sharestate.Combine(stored, sharestate.Combine(w.Merge(), changes, ids.NoOffset), 0)
+		stored = deliverystate.Combine(stored, deliverystate.Combine(w.Merge(), changes, ids.NoOffset), 0)
 		w.Stored(changes, true, s, 0)
 		if len(stored)*20 > 1_000_000 {
 			t.Fatalf("%d stored batches", len(stored))

@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/gregorbroker/gregor/groupcoord/claims"
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/tests/rig"
@@ -207,7 +207,7 @@ func (c *onceCluster) awaitWindow(ok func(extensions.ShareStats) bool) {
 // asBroker sends a request about the claims of partition 0, as another broker does.
 func (c *onceCluster) asBroker(cl *kgo.Client, to int, op claims.Op, claim claims.Claim) (reply claims.Reply, err error) {
 	req := kmsg.NewPtrReadShareGroupStateSummaryRequest()
-	r := claims.Request{Op: op, Key: sharestate.Key{Group: onceGroup, TopicID: c.jobs}, Claim: claim}
+	r := claims.Request{Op: op, Key: deliverystate.Key{Group: onceGroup, TopicID: c.jobs}, Claim: claim}
 	claims.RequestTag.Set(&req.UnknownTags, r)
 	resp, err := req.RequestWith(c.Ctx, cl.Broker(to))
 	if err == nil {

@@ -87,7 +87,7 @@ var knownFaults = []knownFault{
 			New: "	if MUTANT {\n return AbortedBatches{txns: txns}\n}\n slices.SortFunc(txns,"}}},
 	{"a share group skips the first records of an added partition",
 		staged{2, plain + "partitions=1,log-dirs=1,tls=0", "growth", "stop"}, `undelivered: .* added partitions`,
-		[]mutant.Edit{{File: "groupcoord/share/partition_state.go",
+		[]mutant.Edit{{File: "groupcoord/sharemembers/partition_state.go",
 			Old: "if reads || begins && !s.initializing.has(tp.Topic, tp.Partition) {",
 			New: "if !MUTANT && (reads || begins && !s.initializing.has(tp.Topic, tp.Partition)) {"}}},
 	{"a late answer is confirmed, and its job runs again",

@@ -1,0 +1,133 @@
+package deliverystate
+
+import (
+	"slices"
+
+	"github.com/gregorbroker/gregor/groupcoord/runtime"
+	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// Decision is the result of a request.
+type Decision struct {
+	Err *kerr.Error // nil is success
+	// State is the result of Read and ReadSummary.
+	State State
+	// Records must be committed before the reply is sent.
+	Records []runtime.Record
+}
+
+func invalid(message string) Decision {
+	return Decision{Err: &kerr.Error{Message: kerr.InvalidRequest.Message, Code: kerr.InvalidRequest.Code, Description: message}}
+}
+
+var (
+	negativePartition  = invalid("The partition id cannot be a negative number.")
+	readUninitialized  = invalid("Read operation on uninitialized share partition not allowed.")
+	writeUninitialized = invalid("Write operation on uninitialized share partition not allowed.")
+	notARange          = invalid("A state batch is not a range of offsets.")
+)
+
+// Initialize returns the decision for a call of Persister.Initialize. The new state keeps the stored
+// leader epoch. Apache Kafka resets the leader epoch to 0, so a Kafka broker that has loaded the new
+// state from the log accepts writes of former leaders.
+func (s *Store) Initialize(k Key, epoch int32, start ids.Offset, now int64) Decision {
+	if k.Partition < 0 {
+		return negativePartition
+	}
+	x := s.byKey[k]
+	next, leader := stored{key: k, snapshotEpoch: -1}, ids.LeaderEpoch(0)
+	if x != nil {
+		if epoch != -1 && x.state.StateEpoch > epoch {
+			return Decision{Err: kerr.FencedStateEpoch}
+		}
+		next.snapshotEpoch, leader = x.snapshotEpoch, x.state.LeaderEpoch
+	}
+	complete := int32(0)
+	if start == ids.NoOffset {
+		complete = -1
+	}
+	state := State{StateEpoch: epoch, LeaderEpoch: leader, StartOffset: start, DeliveryCompleteCount: complete}
+	return Decision{Records: []runtime.Record{next.snapshot(state, now, now)}}
+}
+
+// Read returns the decision for a call of Persister.Read. If the leader epoch is -1, writes of earlier
+// leaders are still accepted.
+func (s *Store) Read(k Key, leader ids.LeaderEpoch, now int64) Decision {
+	if k.Partition < 0 {
+		return negativePartition
+	}
+	x := s.byKey[k]
+	switch {
+	case x == nil:
+		return readUninitialized
+	case leader != ids.NoEpoch && x.state.LeaderEpoch > leader:
+		return Decision{Err: kerr.FencedLeaderEpoch}
+	}
+	d := Decision{State: x.state}
+	d.State.Batches = slices.Clone(x.state.Batches)
+	if leader != ids.NoEpoch && leader != x.state.LeaderEpoch {
+		u := State{LeaderEpoch: leader, StartOffset: x.state.StartOffset, DeliveryCompleteCount: x.state.DeliveryCompleteCount}
+		d.Records = []runtime.Record{s.change(x, u, now)}
+		d.State.LeaderEpoch = leader
+	}
+	return d
+}
+
+// Write returns the decision for a call of Persister.Write. An epoch of -1 is not checked.
+func (s *Store) Write(k Key, u State, now int64) Decision {
+	if k.Partition < 0 {
+		return negativePartition
+	}
+	x := s.byKey[k]
+	switch {
+	case x == nil:
+		return writeUninitialized
+	case u.LeaderEpoch != ids.NoEpoch && x.state.LeaderEpoch > u.LeaderEpoch:
+		return Decision{Err: kerr.FencedLeaderEpoch}
+	case u.StateEpoch != -1 && x.state.StateEpoch > u.StateEpoch, u.Checkpoint.Sequence != 0 && x.state.Checkpoint.Sequence > u.Checkpoint.Sequence:
+		return Decision{Err: kerr.FencedStateEpoch}
+	case slices.ContainsFunc(u.Batches, func(b Batch) bool { return !b.isRange() }):
+		return notARange
+	}
+	u.LeaderEpoch = x.state.LeaderEpoch // only Read raises the leader epoch
+	return Decision{Records: []runtime.Record{s.change(x, u, now)}}
+}
+
+// change returns the record that merges u into a state: a snapshot if there have been
+// enough updates or u replaces the batches, otherwise an update.
+func (s *Store) change(x *stored, u State, now int64) runtime.Record {
+	if x.updates < s.maxUpdates && u.Checkpoint.Limit() <= 0 {
+		u.Batches = Combine(nil, u.Batches, u.StartOffset)
+		return x.update(u)
+	}
+	next := x.state
+	next.Batches = slices.Clone(next.Batches)
+	next.Apply(u)
+	return x.snapshot(next, now, now)
+}
+
+// Delete returns the decision for a call of Persister.Delete.
+func (s *Store) Delete(k Key) Decision {
+	switch {
+	case k.Partition < 0:
+		return negativePartition
+	case s.byKey[k] == nil:
+		return Decision{}
+	}
+	return Decision{Records: []runtime.Record{tombstone(k)}}
+}
+
+// ReadSummary returns the decision for a call of Persister.ReadSummary.
+func (s *Store) ReadSummary(k Key) Decision {
+	if k.Partition < 0 {
+		return negativePartition
+	}
+	x := s.byKey[k]
+	if x == nil {
+		return Decision{State: State{StartOffset: ids.NoOffset, DeliveryCompleteCount: -1}}
+	}
+	d := Decision{State: x.state}
+	d.State.Batches, d.State.Checkpoint = nil, Checkpoint{} // a checkpoint is wrong without the batches
+	return d
+}
