@@ -22,7 +22,7 @@ func (b *Broker) DrainQueues(ctx context.Context) {
 	left := b.readers.DrainForStop(ctx, func(awaited []deliverystate.Key) bool {
 		if reported == nil {
 			b.o.Logger.Info("Shutdown is waiting for running queue jobs; other partitions can change leaders now",
-				zap.Duration("atMost", sharegroup.MaxDrainMs*time.Millisecond), queuesField(b.Image(), awaited))
+				zap.Duration("at_most", sharegroup.MaxDrainMs*time.Millisecond), queuesField(b.Image(), awaited))
 		}
 		partitions := map[extensions.DrainingPartition]bool{}
 		for _, k := range awaited {

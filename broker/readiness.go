@@ -90,7 +90,7 @@ func (b *Broker) InSync(img *image.Image, mayNameTopics bool) error {
 }
 
 func impairedError(i extensions.Impairment) error {
-	return fmt.Errorf("the broker is impaired: %s. %s", i.Problem(), i.Cure())
+	return fmt.Errorf("the broker is impaired: %s. %s", i.Problem(), i.Fix())
 }
 
 // outOfSync counts the replicas of a broker that are not in the ISR, or whose partition has no leader. Replicas that a

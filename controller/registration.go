@@ -115,7 +115,7 @@ func (r *registrar) run(ctx context.Context) {
 		case <-r.wake:
 		}
 		if r.replaced.Load() { // without a pause, two processes with one id would fill the metadata log
-			r.log.Warn("Another process has registered as this controller: give each node its own node.id", zap.Int32("node.id", int32(r.self)))
+			r.log.Warn("Another process has registered as this controller: give each node its own node.id", zap.Int32("node_id", int32(r.self)))
 			if !sleep.For(ctx, longestWait) {
 				return
 			}

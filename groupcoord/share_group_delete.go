@@ -11,7 +11,7 @@ import (
 // the group is deleted, its record lists the partitions as being deleted. The request can therefore be
 // repeated after a failure.
 func (s *Service) deleteShareStates(sh *shard, g *sharemembers.Group, id string, done func(code int16)) runtime.Outcome {
-	partitions, records := sh.sharemembers.DeleteStates(g, sh.image(), sh.keptPartitions)
+	partitions, records := sh.share.DeleteStates(g, sh.image(), sh.keptPartitions)
 	return runtime.Outcome{Records: records, Done: func(_ int64, err error) {
 		if err != nil {
 			done(code(err))

@@ -11,7 +11,7 @@ import (
 // ShareGroupHeartbeat handles version 1.
 func (s *Service) ShareGroupHeartbeat(c Caller, req *kmsg.ShareGroupHeartbeatRequest, reply func(*kmsg.ShareGroupHeartbeatResponse)) {
 	b := &shareHeartbeat{send: reply, HeartbeatRequest: sharemembers.HeartbeatRequest{Req: req, ClientID: c.ClientID, Host: c.Host}}
-	if !s.sharemembers.Enabled() {
+	if !s.share.Enabled() {
 		b.refuse(&modern.Refusal{Error: kerr.UnsupportedVersion})
 		return
 	}
@@ -40,7 +40,7 @@ func (b *shareHeartbeat) decide(sh *shard, now int64) (_ *modern.Reply, bad *mod
 			return nil, tableIsFull(err)
 		}
 	}
-	b.reply, b.decision, bad = sh.sharemembers.Heartbeat(&b.HeartbeatRequest, sh.context(now))
+	b.reply, b.decision, bad = sh.share.Heartbeat(&b.HeartbeatRequest, sh.context(now))
 	return &b.reply.Reply, bad
 }
 

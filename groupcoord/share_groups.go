@@ -1,10 +1,10 @@
 package groupcoord
 
 import (
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/groupcoord/modern"
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
 	"github.com/gregorbroker/gregor/groupcoord/sharemembers"
-	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"go.uber.org/zap"
@@ -18,7 +18,7 @@ type shareGroups struct {
 }
 
 func newShareGroups(sh *shard) groupKind {
-	gs := sharemembers.New(sh.cfg.shareGroups(sh.s.sharemembers.Settings))
+	gs := sharemembers.New(sh.cfg.shareGroups(sh.s.share.Settings))
 	sh.share = &shareGroups{gs, modernGroups[*sharemembers.Group]{sh, gs, "share group "}}
 	return sh.share
 }
@@ -56,7 +56,7 @@ func (s *Service) initializeStates(sh *shard, init *sharemembers.Initialization,
 		for i, err := range errs {
 			if failed[i] = err != nil; failed[i] {
 				s.logger.Warn("the state of a share partition could not be created, and will be requested again", zap.String("group", init.Group),
-					zap.Stringer("topicId", init.Partitions[i].Topic), zap.Int32("partition", init.Partitions[i].Partition), zap.Error(err))
+					zap.Stringer("topic_id", init.Partitions[i].Topic), zap.Int32("partition", init.Partitions[i].Partition), zap.Error(err))
 			}
 		}
 		// If the group could not record the result, its states are created again later, with other start offsets.
@@ -73,7 +73,7 @@ func (s *Service) initializeStates(sh *shard, init *sharemembers.Initialization,
 				report(runtime.ErrNotCoordinator)
 				return runtime.Outcome{}
 			}
-			return sh.share.outcome(sh.sharemembers.StatesInitialized(init, failed, sh.context(now)), func(_ int64, err error) { report(err) })
+			return sh.share.outcome(sh.share.StatesInitialized(init, failed, sh.context(now)), func(_ int64, err error) { report(err) })
 		}, report)
 	})
 	for i, tp := range init.Partitions {
@@ -83,7 +83,7 @@ func (s *Service) initializeStates(sh *shard, init *sharemembers.Initialization,
 
 // shareStates returns a Persister that creates and deletes states only while this shard is the coordinator.
 func (sh *shard) shareStates() deliverystate.Persister {
-	return sh.s.sharemembers.States.While(func() bool { return sh.s.rt.Serves(sh.partition, sh) })
+	return sh.s.share.States.While(func() bool { return sh.s.rt.Serves(sh.partition, sh) })
 }
 
 func stateKey(group string, tp ids.TopicIDPartition) deliverystate.Key {

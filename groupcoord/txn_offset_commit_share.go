@@ -4,8 +4,8 @@ import (
 	"fmt"
 
 	"github.com/gregorbroker/gregor/groupcoord/claims"
-	"github.com/gregorbroker/gregor/groupcoord/runtime"
 	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
+	"github.com/gregorbroker/gregor/groupcoord/runtime"
 	"github.com/gregorbroker/gregor/internal/fair"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -30,7 +30,7 @@ func (s *Service) acceptInTransaction(admit fair.Admission, req *kmsg.TxnOffsetC
 		case sh.checkShareGroup(req.Group) != nil: // the setting has no meaning for other kinds of groups
 			s.commitInTransaction(admit, req, confirmed, reply)
 		case unreadable != nil:
-			s.logger.Warn("a transaction cannot accept records of a share group", zap.String("group", req.Group), zap.Int64("producerId", req.ProducerID), zap.Error(unreadable))
+			s.logger.Warn("a transaction cannot accept records of a share group", zap.String("group", req.Group), zap.Int64("producer_id", req.ProducerID), zap.Error(unreadable))
 			r.done(errClaimRefused)
 		default:
 			return r.reserve(sh)

@@ -67,7 +67,7 @@ func (b *brokerListeners) listenersIn(v *configs.Values) ([]configs.Endpoint, er
 	all, err := b.n.cfg.BrokerListeners(v)
 	for _, a := range b.n.cfg.Advertised {
 		if err == nil && !hasListener(all, a.Name) {
-			err = fmt.Errorf("the dynamic value of listeners lacks %s, which is advertised: add it, or delete the dynamic value", a.Name)
+			err = fmt.Errorf("the dynamic value of listeners is missing %s, which is advertised: add it, or delete the dynamic value", a.Name)
 		}
 	}
 	if err != nil {

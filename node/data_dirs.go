@@ -47,7 +47,7 @@ func (n *Node) openFolders() error {
 		return directoryError(cfg.MetadataDir, err)
 	}
 	if meta.HasNodeID && meta.NodeID != cfg.ID {
-		return fmt.Errorf("%s belongs to node %d, but node.id is %d: correct node.id, or use another folder", cfg.MetadataDir, meta.NodeID, cfg.ID)
+		return fmt.Errorf("%s belongs to node %d, but node.id is %d: correct node.id, or use another directory", cfg.MetadataDir, meta.NodeID, cfg.ID)
 	}
 	f := &folders{meta: meta}
 	n.folders = f
@@ -162,13 +162,13 @@ func directoryError(dir string, err error) error {
 	}
 	switch {
 	case errors.Is(err, vfs.ErrLocked):
-		return fmt.Errorf("%s is locked by another process: stop the server that uses it, or use another folder", filepath.Dir(file.Path))
+		return fmt.Errorf("%s is locked by another process: stop the server that uses it, or use another directory", filepath.Dir(file.Path))
 	case errors.Is(err, logdir.ErrUnformatted):
 		return fmt.Errorf("%w: run gregor format -c FILE -t CLUSTER_ID --ignore-formatted with the id in the meta.properties of the others", err)
 	case errors.Is(err, fs.ErrPermission):
-		return fmt.Errorf("%w: the user that runs gregor must own the folder and everything in it (chown -R)", file)
+		return fmt.Errorf("%w: the user that runs gregor must own the directory and everything in it (chown -R)", file)
 	case errors.Is(err, syscall.EROFS):
-		return fmt.Errorf("%w: mount it writable, or use another folder", file)
+		return fmt.Errorf("%w: mount it writable, or use another directory", file)
 	case errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE):
 		return fmt.Errorf("%w: raise the number of files that a process may have open (ulimit -n, LimitNOFILE)", file)
 	case errors.Is(err, syscall.ENOSPC):

@@ -14,7 +14,7 @@ import (
 )
 
 // The errors come from the operating system. They are wrapped as in a running node.
-func TestErrorsOfTheSystemNameTheCure(t *testing.T) {
+func TestErrorsOfTheSystemNameTheFix(t *testing.T) {
 	for cause, want := range map[error]string{
 		syscall.EACCES: "open /d/.lock: permission denied: the user that runs gregor must own",
 		syscall.EROFS:  "open /d/.lock: read-only file system: mount it",
@@ -34,7 +34,7 @@ func TestErrorsOfTheSystemNameTheCure(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "meta.properties"), nil, 0); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := logdir.ReadMeta(vfs.OS, dir); !strings.Contains(directoryError(dir, err).Error(), "must own the folder") {
+	if _, err := logdir.ReadMeta(vfs.OS, dir); !strings.Contains(directoryError(dir, err).Error(), "must own the directory") {
 		t.Error(directoryError(dir, err))
 	}
 }

@@ -43,7 +43,7 @@ func (d *denialLog) warnIfNode(c *authz.Client, h *frame.Header, op kmsg.ACLOper
 	user := c.Principal.String()
 	if d.limit.Due(user+" "+c.Host.String(), time.Now()) {
 		d.log.Warn("Denied an inter-node request: if this user belongs to a node, add it to super.users on all nodes",
-			zap.String("user", user), zap.Stringer("peer", c.Host), zap.String("clientId", fmt.Sprintf("%.100s", h.ClientID)),
+			zap.String("user", user), zap.Stringer("peer", c.Host), zap.String("client_id", fmt.Sprintf("%.100s", h.ClientID)),
 			zap.Stringer("request", h.Key), zap.Stringer("needs", op))
 	}
 }

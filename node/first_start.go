@@ -33,7 +33,7 @@ func formatAtFirstStart(ctx context.Context, o Options) error {
 	for _, dir := range slices.Concat([]string{cfg.MetadataDir}, cfg.AllDirs()) {
 		meta, err := logdir.ReadMeta(o.FS, dir)
 		if err == nil && meta.ClusterID != clusterID {
-			return fmt.Errorf("%s belongs to cluster %s, but gregor.format.cluster.id is %s: correct that key, or use another folder",
+			return fmt.Errorf("%s belongs to cluster %s, but gregor.format.cluster.id is %s: correct that key, or use another directory",
 				dir, meta.ClusterID, clusterID)
 		}
 		if !errors.Is(err, fs.ErrNotExist) {

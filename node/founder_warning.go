@@ -18,6 +18,6 @@ func founderWarnings(cfg *config.Node) []string {
 	if slices.ContainsFunc(cfg.ControllerAddresses(), func(listed string) bool { return strings.EqualFold(listed, address) }) {
 		return nil
 	}
-	return []string{"controller.quorum.bootstrap.servers lacks " + address + ", which is this controller's address in advertised.listeners; " +
+	return []string{"controller.quorum.bootstrap.servers is missing " + address + ", which is this controller's address in advertised.listeners; " +
 		"a new cluster starts only when a controller advertises the first address of that list"}
 }

@@ -85,7 +85,7 @@ func (m *membership) links() linkTester { return linkTester{m.n.cfg, m.n.control
 func (m *membership) check(ctx context.Context) error {
 	n := m.n
 	if found := n.controller.Duplicates(); len(found) > 0 {
-		return fmt.Errorf("%v. %s", found[0], extensions.DuplicateCure)
+		return fmt.Errorf("%v. %s", found[0], extensions.DuplicateFix)
 	}
 	joinsByItself := n.cfg.Values.Bool(prop.ControllerQuorumAutoJoinEnable) && n.controller.KRaftVersion() > 0
 	switch isVoter := n.controller.IsVoter(); {

@@ -20,7 +20,7 @@ func logFallbacks(ctx context.Context, log *zap.Logger) {
 	for runs := true; runs; {
 		runs = sleep.For(ctx, fallbackPoll)
 		for _, f := range fallback.All()[logged:] {
-			log.Warn("Because of an error, "+f.Effect+". "+f.Cure, zap.String("error", f.Error))
+			log.Warn("Because of an error, "+f.Effect+". "+f.Fix, zap.String("error", f.Error))
 			logged++
 		}
 	}

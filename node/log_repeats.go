@@ -59,7 +59,7 @@ type logSubject struct{ kind, name string }
 
 func subjectOf(fields []zapcore.Field) (_ logSubject, found bool) {
 	for _, f := range fields {
-		if f.Key == "group" || f.Key == "transactionalId" {
+		if f.Key == "group" || f.Key == "transactional_id" {
 			return logSubject{f.Key, usage.Shorten(f.String)}, true
 		}
 	}

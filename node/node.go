@@ -225,12 +225,12 @@ func (n *Node) join(ctx context.Context) error {
 		return fmt.Errorf("the broker cannot join its cluster: %s", strings.ReplaceAll(err.Error(), "\n", ": "))
 	}
 	cluster := n.folders.meta.ClusterID
-	cure := fmt.Sprintf("correct controller.quorum.bootstrap.servers, or use a folder of that cluster (this one's is %s)", cluster)
+	fix := fmt.Sprintf("correct controller.quorum.bootstrap.servers, or use a directory of that cluster (this one's is %s)", cluster)
 	if errors.Is(err, lifecycle.ErrRegistrationTimeout) {
-		cure = fmt.Sprintf("check that the controllers at %s are running, can be reached from here and have this node's cluster id, %s, and that no other broker has its node.id, %d",
+		fix = fmt.Sprintf("check that the controllers at %s are running, can be reached from here and have this node's cluster id, %s, and that no other broker has its node.id, %d",
 			strings.Join(n.cfg.ControllerAddresses(), ","), cluster, n.cfg.ID)
 	}
-	return fmt.Errorf("the broker cannot join its cluster: %s: %s", strings.ReplaceAll(err.Error(), "\n", ": "), cure)
+	return fmt.Errorf("the broker cannot join its cluster: %s: %s", strings.ReplaceAll(err.Error(), "\n", ": "), fix)
 }
 
 func (n *Node) watchBroker(ctx context.Context) {

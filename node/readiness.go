@@ -36,10 +36,10 @@ func (n *Node) hasAllMetadata(ctx context.Context) error {
 	}
 }
 
-// otherHistory returns an error with the cure while this node refuses the metadata of the controllers.
+// otherHistory returns an error with the fix while this node refuses the metadata of the controllers.
 func (n *Node) otherHistory() error {
 	if err := n.controller.OtherHistory(); err != nil {
-		return fmt.Errorf("%w. %s", err, records.ConflictsCure)
+		return fmt.Errorf("%w. %s", err, records.ConflictsFix)
 	}
 	return nil
 }

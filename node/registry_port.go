@@ -74,7 +74,7 @@ func (n *Node) serveRegistry() {
 	server := &http.Server{Handler: rest.New(o), ConnContext: identifyStream, ErrorLog: errorLog, MaxHeaderBytes: 32 << 10,
 		ReadHeaderTimeout: 10 * time.Second, ReadTimeout: time.Minute, WriteTimeout: 2 * time.Minute, IdleTimeout: 30 * time.Second}
 	o.Store.Start()
-	n.log.Info("Schema registry", zap.String("url", n.RegistryURL()), zap.String("users of", n.cfg.Registry.Listener.Name))
+	n.log.Info("Schema registry", zap.String("url", n.RegistryURL()), zap.String("users_of", n.cfg.Registry.Listener.Name))
 	n.background(func(context.Context) {
 		if err := server.Serve(l); !errors.Is(err, http.ErrServerClosed) && !errors.Is(err, net.ErrClosed) {
 			n.log.Error("The port of the schema registry failed; the node continues without it", zap.Error(err))

@@ -97,7 +97,7 @@ func (t linkTester) nextBroker() *image.Broker {
 // testLink stores the result in l.
 func (t linkTester) testLink(ctx context.Context, l *extensions.Link) {
 	if l.Address == "" {
-		l.Error = "the broker lacks the listener that inter.broker.listener.name names"
+		l.Error = "the broker is missing the listener that inter.broker.listener.name names"
 		return
 	}
 	answer, _, err := extensions.CheckPeer.Send(ctx, t.newConnection(l.Listener, l.Address, linkTestTime), extensions.None{})
@@ -114,7 +114,7 @@ func (t linkTester) testLink(ctx context.Context, l *extensions.Link) {
 	case l.To != ids.NoNode && peer.Node != l.To:
 		l.Error = fmt.Sprintf("node %d answers there", peer.Node)
 	case peer.Denied != "":
-		l.Error, l.Refused, l.Denied = peer.Denied+" lacks the permission CLUSTER_ACTION", true, peer.Denied
+		l.Error, l.Refused, l.Denied = peer.Denied+" is missing the permission CLUSTER_ACTION", true, peer.Denied
 	case l.To == ids.NoNode:
 		l.Answered = &peer.Node
 	}

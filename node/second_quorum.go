@@ -59,7 +59,7 @@ func (n *Node) watchRivals(ctx context.Context) {
 			}
 			line := fmt.Sprintf("controller %d at %s %s, beside that of controller %d", v.Leader, v.Address, records.SecondQuorum, n.cfg.ID)
 			if lines = append(lines, line); !slices.Contains(reported, line) {
-				n.log.Error(fmt.Sprintf("The cluster is split: %s. %s", line, records.SecondQuorumCure))
+				n.log.Error(fmt.Sprintf("The cluster is split: %s. %s", line, records.SecondQuorumFix))
 			}
 		}
 		before, reported = now, lines

@@ -102,11 +102,11 @@ func (d *DeadLetters) write(w *sharegroup.LetterWrite) sharegroup.LetterResult {
 func (d *DeadLetters) report(w *sharegroup.LetterWrite, b *letterBatches, topic string) {
 	about := func(more ...zap.Field) []zap.Field {
 		fields := []zap.Field{zap.String("group", w.Key.Group), zap.String("topic", b.source.log.topic), zap.Int32("partition", w.Key.Partition)}
-		return append(append(fields, more...), zap.String("deadLetterTopic", topic))
+		return append(append(fields, more...), zap.String("dead_letter_topic", topic))
 	}
 	for _, l := range b.losses {
 		d.Logger.Error("records could not be written to the dead-letter topic of a share group; they can be read from their own topic until its retention deletes them",
-			about(zap.Int64("firstOffset", int64(l.first)), zap.Int64("lastOffset", int64(l.last)), zap.Int64("records", l.records), zap.String("error", l.reason))...)
+			about(zap.Int64("first_offset", int64(l.first)), zap.Int64("last_offset", int64(l.last)), zap.Int64("records", l.records), zap.String("error", l.reason))...)
 	}
 	switch err := b.result.Err; {
 	case err != nil && w.Failures == warnAfterFailures:

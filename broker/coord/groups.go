@@ -21,9 +21,9 @@ import (
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/groupcoord"
 	"github.com/gregorbroker/gregor/groupcoord/claims"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/groupcoord/modern"
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
-	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -43,8 +43,8 @@ type Groups struct {
 type GroupOptions struct {
 	Broker
 	States deliverystate.GroupPersister // reaches the coordinators of share state
-	Claims claims.Send               // reaches the leaders of share partitions
-	Dial   DialPeer                  // connects to other brokers
+	Claims claims.Send                  // reaches the leaders of share partitions
+	Dial   DialPeer                     // connects to other brokers
 	Logger *zap.Logger
 }
 

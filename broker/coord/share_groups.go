@@ -11,9 +11,9 @@ import (
 	"github.com/gregorbroker/gregor/broker/replica"
 	"github.com/gregorbroker/gregor/broker/replica/authority"
 	"github.com/gregorbroker/gregor/controller/image"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/groupcoord/modern"
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
-	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/internal/fair"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
@@ -128,7 +128,7 @@ func (g shareGroups) warnOfDeleted(k deliverystate.Key, within window.Range, cou
 	if t := g.Image().Topics.ByID(k.TopicID); t != nil {
 		g.letters.Logger.Warn("records were deleted before a share group had finished them; raise the topic's retention, or add members",
 			zap.String("group", k.Group), zap.String("topic", t.Name), zap.Int32("partition", k.Partition),
-			zap.Int64("firstOffset", int64(within.First)), zap.Int64("lastOffset", int64(within.Last)), zap.Int64("offsets", count))
+			zap.Int64("first_offset", int64(within.First)), zap.Int64("last_offset", int64(within.Last)), zap.Int64("offsets", count))
 	}
 }
 
@@ -137,7 +137,7 @@ func (g shareGroups) warnOfDiscarded(k deliverystate.Key, first ids.Offset, why 
 		g.letters.Logger.Warn("a share group discards records without a dead letter; "+
 			"keep them with 'gregor share create --dead-letter-topic'",
 			zap.String("group", k.Group), zap.String("topic", t.Name), zap.Int32("partition", k.Partition),
-			zap.Int64("firstOffset", int64(first)), zap.String("cause", why.Message()))
+			zap.Int64("first_offset", int64(first)), zap.String("cause", why.Message()))
 	}
 }
 

@@ -219,7 +219,7 @@ func (p *SharePersister) retry(o *shareOperation, err *kerr.Error) {
 	o.failures++
 	time.AfterFunc(backoff.Delay(firstShareRetry, lastShareRetry, o.failures), func() {
 		if p.isClosed() || time.Since(o.began) > shareRetryTime {
-			p.logger.Warn("share state could not be read or written", zap.String("group", o.key.Group), zap.Stringer("topicId", o.key.TopicID),
+			p.logger.Warn("share state could not be read or written", zap.String("group", o.key.Group), zap.Stringer("topic_id", o.key.TopicID),
 				zap.Int32("partition", o.key.Partition), zap.Error(err))
 			p.end(o, deliverystate.State{}, err)
 			return

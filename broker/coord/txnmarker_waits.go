@@ -52,5 +52,5 @@ func (t *markerTask) warnIfLate() {
 	left := t.unmarked()
 	t.w.logger.Warn("Pending transaction markers block the producer and read_committed consumers; "+
 		"the partitions need enough in-sync replicas and a leader that this broker can reach",
-		zap.String("transactionalId", t.id), zap.Stringers("partitions", left[:min(len(left), 5)]), zap.Duration("waited", waited), zap.String("cause", t.cause()))
+		zap.String("transactional_id", t.id), zap.Stringers("partitions", left[:min(len(left), 5)]), zap.Duration("waited", waited), zap.String("cause", t.cause()))
 }

@@ -185,7 +185,7 @@ func (t *markerTask) sendTo(node ids.NodeID, req *kmsg.WriteTxnMarkersRequest, l
 func (t *markerTask) finish(tp ids.TopicPartition, err error) bool {
 	again := err != nil && !superseded(err)
 	if err != nil {
-		t.w.logger.Debug("a transaction marker was not written", zap.String("transactionalId", t.id), zap.Stringer("partition", tp),
+		t.w.logger.Debug("a transaction marker was not written", zap.String("transactional_id", t.id), zap.Stringer("partition", tp),
 			zap.Bool("again", again), zap.Error(err))
 	}
 	if again {

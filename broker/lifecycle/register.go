@@ -91,7 +91,7 @@ func (m *Manager) tryRegister(ctx context.Context) (int64, error) {
 		return 0, errors.New("the controller sent an unexpected response")
 	}
 	if r.ErrorCode == kerr.UnsupportedVersion.Code { // the response has no message
-		return 0, fmt.Errorf("this broker lacks a feature of the cluster: give it the version and the gregor.acl.groups.claim of the other nodes: %w", kerr.UnsupportedVersion)
+		return 0, fmt.Errorf("this broker is missing a feature of the cluster: give it the version and the gregor.acl.groups.claim of the other nodes: %w", kerr.UnsupportedVersion)
 	}
 	return r.BrokerEpoch, kerr.ErrorForCode(r.ErrorCode)
 }

@@ -46,7 +46,7 @@ func (r *reader) compareHighestIDs(img *image.Image) {
 	}
 	if r.lostID != recorded {
 		r.store.o.Logger.Error("The topic "+ids.SchemasTopic+" was deleted or has lost schemas, so their records cannot be decoded: undelete or restore it, or import the schemas. New schemas get higher ids",
-			zap.Int32("highest id given out", recorded), zap.Int32("highest id in the topic", stored))
+			zap.Int32("highest_id_given_out", recorded), zap.Int32("highest_id_in_the_topic", stored))
 	}
 	r.lostID = recorded
 }

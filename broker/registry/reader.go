@@ -123,7 +123,7 @@ func (r *reader) readFrom(leader ids.LeaderAndEpoch) error {
 func (r *reader) apply(a *logread.Answer) error {
 	if errors.Is(a.Err, kerr.OffsetOutOfRange) || a.Err == nil && a.DivergingEpoch.EndOffset >= 0 {
 		r.store.o.Logger.Error("Retention, a lost disk or an unclean election has removed records of "+ids.SchemasTopic+"; import the missing schemas with their ids",
-			zap.Int64("read up to", int64(r.next)))
+			zap.Int64("read_up_to", int64(r.next)))
 		r.reset(r.topic)
 		return errReadsAgain
 	}

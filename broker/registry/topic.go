@@ -28,7 +28,7 @@ var protections = [][2]string{
 	{prop.GregorDeletionProtection.Name(), "true"}, // last, because a quorum with Apache Kafka refuses it
 }
 
-var errBrokerDenied = errors.New("the brokers' own user lacks an ACL: allow it CREATE, READ, WRITE and ALTER_CONFIGS on the topic " + ids.SchemasTopic)
+var errBrokerDenied = errors.New("the brokers' own user is missing an ACL: allow it CREATE, READ, WRITE and ALTER_CONFIGS on the topic " + ids.SchemasTopic)
 
 // explainDenial replaces TOPIC_AUTHORIZATION_FAILED, which the user of an HTTP request would take for a lack of their own permissions.
 func explainDenial(err error) error {
@@ -123,7 +123,7 @@ func (s *Store) configureTopic(ctx context.Context, key, value string) error {
 	if err := s.configure(ctx, kmsg.ConfigResourceTypeTopic, ids.SchemasTopic, key, value); err != nil {
 		return fmt.Errorf("set %s=%s on %s: %w", key, value, ids.SchemasTopic, explainDenial(err))
 	}
-	s.o.Logger.Info("The schema registry has changed a setting of "+ids.SchemasTopic, zap.String(key, value))
+	s.o.Logger.Info("The schema registry has changed a setting of "+ids.SchemasTopic, zap.String("key", key), zap.String("value", value))
 	return nil
 }
 

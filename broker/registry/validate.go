@@ -200,7 +200,7 @@ func (c *batchCheck) checkSubject(f *fieldCheck, t recordType) error {
 	}
 	if subject := c.subjectOf(f, t.name); c.state.InSubject(t.id, subject, subjects.Live) == nil {
 		c.unknownID = true
-		return fmt.Errorf("has the schema id %s, which is no version of the subject %q: register the schema there", t.id.String(), subject)
+		return fmt.Errorf("has the schema id %s, which is not a version of the subject %q: register the schema there", t.id.String(), subject)
 	}
 	if f.firstNumber < 0 && !f.parses && !t.id.IsGUID {
 		f.firstNumber = int64(t.id.Number)

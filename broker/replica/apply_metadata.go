@@ -181,7 +181,7 @@ func (n *newLogs) create() {
 // finishRemovals renames the directories of deleted partitions.
 func (m *Manager) finishRemovals() {
 	if err := m.opts.Logs.Retired.Finish(); errors.Is(err, vfs.ErrBusy) {
-		m.log.Warn("Renaming the folder of a deleted partition is postponed", zap.Error(err))
+		m.log.Warn("Renaming the directory of a deleted partition is postponed", zap.Error(err))
 	} else if err != nil {
 		m.log.Error("Cannot delete the logs of partitions", zap.Error(err))
 	}

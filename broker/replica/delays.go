@@ -181,9 +181,9 @@ func (d *Delays) warn(r *DelayResults, now int64) {
 		return
 	}
 	d.nextWarning = now + delayWarningMs
-	fields := []zap.Field{zap.Any("followerMs", writes)}
+	fields := []zap.Field{zap.Any("follower_ms", writes)}
 	for probe, x := range r.Probes {
-		fields = append(fields, zap.Int64(extensions.Probe(probe).String()+"Ms", x.Ms))
+		fields = append(fields, zap.Int64(extensions.Probe(probe).String()+"_ms", x.Ms))
 	}
 	d.m.log.Warn("This broker measures persistently high latency; run "+
 		"'gregor doctor' to compare it with the other brokers", fields...)

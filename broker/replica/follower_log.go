@@ -177,7 +177,7 @@ func (f *Following) RestartAt(start ids.Offset) (FetchPoint, error) {
 			return progress{}, err
 		}
 		if first < end { // a new replica has nothing to lose
-			p.m.incidents.add(logRestarted, p.TP(), int64(end-first), zap.Int64("end", int64(end)), zap.Int64("leader's start", int64(start)))
+			p.m.incidents.add(logRestarted, p.TP(), int64(end-first), zap.Int64("end", int64(end)), zap.Int64("leader_start", int64(start)))
 		}
 		p.core.highWatermark = start
 		return p.publishTruncationLocked(log, start), nil

@@ -113,7 +113,7 @@ func MetadataEnd(ctx context.Context, c Controller) (ids.Offset, error) {
 	case ok && r.ErrorCode != 0:
 		return 0, kerr.ErrorForCode(r.ErrorCode)
 	case !ok || len(r.Topics) != 1 || len(r.Topics[0].Partitions) != 1:
-		return 0, errors.New("describe quorum: the response lacks the metadata log")
+		return 0, errors.New("describe quorum: the response is missing the metadata log")
 	}
 	p := &r.Topics[0].Partitions[0]
 	if p.ErrorCode == 0 && p.HighWatermark < 0 {

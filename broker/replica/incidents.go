@@ -42,7 +42,7 @@ var incidentLines = [incidentKinds]struct {
 }{
 	committedRemoved: {zap.ErrorLevel, "Committed records were truncated and are lost, because the leader does not " +
 		"have them: it was elected uncleanly, or has lost files. A copy is kept in " +
-		"a stray folder, unless the topic allows unclean elections"},
+		"a stray directory, unless the topic allows unclean elections"},
 	acknowledgedRemoved: {zap.WarnLevel, "Truncated records that the leader does not have; they may have been " +
 		"acknowledged, with acks=1 or before an unclean election"},
 	unacknowledgedRemoved: {zap.InfoLevel, "Truncated records that the leader does not have; " +
@@ -54,7 +54,7 @@ var incidentLines = [incidentKinds]struct {
 	topicIDLost: {zap.WarnLevel, "The topic id of a log was lost in a crash; " +
 		"the log is kept as a stray, and its records are copied from the leader"},
 	strayLog: {zap.WarnLevel, "Found a log that is not assigned to this broker, and no other complete copy " +
-		"is known; it is kept as a stray: if the folder is not removed " +
+		"is known; it is kept as a stray: if the directory is not removed " +
 		"automatically and the topic has all its records, delete it"},
 	followerRemoved: {zap.WarnLevel, "Shrinking the ISR, because a follower is lagging, " +
 		"or its disk has failed or is full"},
@@ -63,11 +63,11 @@ var incidentLines = [incidentKinds]struct {
 	copyFailed: {zap.WarnLevel, "Cannot copy a partition from its leader; retrying"},
 	segmentsMissing: {zap.WarnLevel, "Records are missing, because segment files were removed or " +
 		"shortened; they will be copied from any replica that has them"},
-	folderMissing: {zap.WarnLevel, "Records are missing, because the folder of a partition was " +
+	folderMissing: {zap.WarnLevel, "Records are missing, because the directory of a partition was " +
 		"removed; they will be copied if another replica is the leader"},
 	segmentsRefilled: {zap.InfoLevel, "Missing records were copied from other replicas"},
 	refillFailed: {zap.ErrorLevel, "Records are missing and cannot be copied, so readers stop before them: stop the broker, and put the files back or delete " +
-		".gregor-segments*.deleted in the partition's folder to continue without them"},
+		".gregor-segments*.deleted in the partition's directory to continue without them"},
 	recordsLost: {zap.ErrorLevel, "Records are lost, because their files were removed or replaced; the partition " +
 		"continues without them: produce them again from their source, and delete " +
 		logdir.LossFile + " in the log directory"},
@@ -179,6 +179,6 @@ func (p *Partition) noteShrinkLocked(reg *image.Partition, was, proposed []ids.N
 		}
 	}
 	if left != nil {
-		p.m.incidents.add(kind, p.TP(), 0, zap.Int32s("removed", left), zap.Int("in sync", len(reg.ISR)), zap.Int("replicas", len(reg.Replicas)))
+		p.m.incidents.add(kind, p.TP(), 0, zap.Int32s("removed", left), zap.Int("in_sync", len(reg.ISR)), zap.Int("replicas", len(reg.Replicas)))
 	}
 }

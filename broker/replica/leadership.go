@@ -56,7 +56,7 @@ func (p *Partition) checkState(state authority.State, op authority.Operation) er
 		contact := m.Contact().State
 		m.log.Warn("This broker has lost contact with the controller and with too many followers, "+
 			"so it rejects requests for partitions that may have a new leader",
-			zap.Stringer("first partition", p.TP()), zap.Bool("metadata stands still", contact == authority.Behind || contact == authority.Stuck))
+			zap.Stringer("first_partition", p.TP()), zap.Bool("metadata_stands_still", contact == authority.Behind || contact == authority.Stuck))
 	}
 	return errCutOff
 }

@@ -26,8 +26,8 @@ func (p *Partition) SetAside(from ids.Offset) error {
 	}
 	folder, err := disk.CopyAside(log, from)
 	if err == nil {
-		p.m.log.Warn("Records that remote storage may lack were set aside, because the log continues after later segments: read them with 'gregor dump', then delete the folder",
-			zap.Stringer("partition", p.TP()), zap.Int64("offset", int64(from)), zap.String("folder", folder))
+		p.m.log.Warn("Records that remote storage may not have were set aside, because the log continues after later segments: read them with 'gregor dump', then delete the directory",
+			zap.Stringer("partition", p.TP()), zap.Int64("offset", int64(from)), zap.String("directory", folder))
 	}
 	return err
 }
@@ -97,7 +97,7 @@ func (p *Partition) abortOpenLocked(log *partlog.Log, from, before ids.Offset) (
 		bytes += n
 		p.m.log.Warn("A transaction was aborted, because its commit or abort marker "+
 			"is neither in remote storage nor on the leader's disk", zap.Stringer("partition", p.TP()),
-			zap.Int64("producer", s.ProducerID), zap.Int64("first offset", int64(s.CurrentTxnStartOffset)))
+			zap.Int64("producer", s.ProducerID), zap.Int64("first_offset", int64(s.CurrentTxnStartOffset)))
 	}
 	if bytes > 0 {
 		x := p.conditions()

@@ -121,7 +121,7 @@ func (x *removedReplicas) logRemovals(list []logdir.Removed) {
 	var partitions []int32
 	for i, r := range list {
 		if r.Fate == retired.Compare || r.Fate == retired.Keep {
-			x.m.incidents.add(strayLog, r.Partition, 0, zap.String("folder", r.Path))
+			x.m.incidents.add(strayLog, r.Partition, 0, zap.String("directory", r.Path))
 			continue
 		}
 		partitions = append(partitions, r.Partition.Partition)
@@ -129,7 +129,7 @@ func (x *removedReplicas) logRemovals(list []logdir.Removed) {
 		if endsGroup {
 			x.m.log.Info("Deleting replicas", zap.String("topic", r.Partition.Topic),
 				zap.Int32s("partitions", partitions), zap.Stringer("reason", r.Why),
-				zap.Bool("keptForUndelete", r.Fate == retired.Wait))
+				zap.Bool("kept_for_undelete", r.Fate == retired.Wait))
 			partitions = nil
 		}
 	}

@@ -22,7 +22,7 @@ const repairsPerRound = 256
 var (
 	errNotCommitted = errors.New("the missing records are not known to be committed yet")
 	errDamagedAgain = errors.New("the batch fails verification again after each repair: if another replica is " +
-		"intact and in sync, stop this broker and move the partition's folder away")
+		"intact and in sync, stop this broker and move the partition's directory away")
 )
 
 // repair is one attempt to patch the defects of a log. It carries out what package integrity decides, and holds no lock

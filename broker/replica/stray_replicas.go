@@ -34,7 +34,7 @@ const (
 )
 
 var (
-	errLeaderLacks = errors.New("the leader lacks a batch, or has compacted it")
+	errLeaderLacks = errors.New("the leader is missing a batch, or has compacted it")
 	errLeaderEnds  = errors.New("the leader has no committed record")
 )
 
@@ -116,10 +116,10 @@ func (r strayRemover) settle(s *strayCandidate) bool {
 	if err == nil {
 		err = s.Delete()
 	}
-	switch folder := zap.String("folder", s.Path); {
+	switch folder := zap.String("directory", s.Path); {
 	case err == nil && kept != "":
 		r.m.log.Warn("Deleted a stray replica, but kept its last batches, which the leader "+
-			"lacks: unless the metadata was rolled back, they were never "+
+			"does not have: unless the metadata was rolled back, they were never "+
 			"committed or were compacted away, and you may delete them",
 			folder, zap.String("kept", kept))
 	case err == nil:
@@ -127,7 +127,7 @@ func (r strayRemover) settle(s *strayCandidate) bool {
 	case errors.Is(err, fs.ErrNotExist): // the operator has deleted it
 	case errors.Is(err, errLeaderLacks), errors.Is(err, segment.ErrCorrupt), errors.Is(err, logdir.ErrLongTails):
 		r.m.log.Warn("Keeping a stray replica, because it may contain the only copy of "+
-			"some records: 'gregor dump FOLDER --records' prints them", folder, zap.Error(err))
+			"some records: 'gregor dump DIR --records' prints them", folder, zap.Error(err))
 	default:
 		s.failures++
 		s.due = r.m.opts.Monotonic() + backoff.Delay(strayInterval, strayRetry, s.failures).Milliseconds()

@@ -59,12 +59,12 @@ var (
 	errLocal      = errors.New("local log")
 )
 
-func cureOf(err error) string {
+func fixOf(err error) string {
 	switch {
 	case errors.Is(err, errMetadata):
 		return "check that the topic " + ids.RemoteMetadataTopic + " has leaders and enough replicas in sync, and that the brokers may read and write it"
 	case errors.Is(err, errWrongStore):
-		return "mount the folder, or correct the bucket and the prefix; to continue without the old store, " +
+		return "mount the directory, or correct the bucket and the prefix; to continue without the old store, " +
 			"create that object as an empty file"
 	case errors.Is(err, errTakenOver):
 		return "delete the topic here, which keeps its objects; if the other cluster is gone, " +
@@ -96,11 +96,11 @@ func (o *outcome) report(err error) {
 	switch {
 	case err != nil && !a.logged && time.Since(a.since) >= a.pause:
 		a.logged, a.since = true, time.Now()
-		first := zap.Stringer("first partition", o.partition)
+		first := zap.Stringer("first_partition", o.partition)
 		if o.partition.Topic == "" {
 			first = zap.Skip()
 		}
-		a.env.o.Logger.Error(a.name+" fails, and will be retried. "+a.effect+": "+cureOf(err), first, zap.Error(err))
+		a.env.o.Logger.Error(a.name+" fails, and will be retried. "+a.effect+": "+fixOf(err), first, zap.Error(err))
 	case a.failed == 0 && a.logged:
 		a.logged = false
 		if a.env.ctx.Err() == nil {

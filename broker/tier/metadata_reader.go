@@ -127,7 +127,7 @@ func (md *metadata) takeAnswer(p position, a *logread.Answer) {
 func (s *shard) skipTo(next ids.Offset) {
 	c := s.catalog
 	s.logLoss("Retention, DeleteRecords or an unclean election has removed records of "+ids.RemoteMetadataTopic,
-		zap.Int64("offset", int64(c.Next)), zap.Int64("continues at", int64(next)))
+		zap.Int64("offset", int64(c.Next)), zap.Int64("continues_at", int64(next)))
 	c.Next, c.Epoch, c.Incomplete = next, ids.NoEpoch, true
 	for t := range s.tasks { // the end of the last barrier may no longer exist, and old records may be applied again
 		t.role.end()

@@ -19,8 +19,8 @@ import (
 func (st *store) logDeleted(segments []*catalog.Segment, why deletion.Reason) {
 	st.o.Logger.Info("Segments were deleted from remote storage",
 		zap.Stringer("partition", segments[0].Partition.TopicPartition), zap.Stringer("reason", why),
-		zap.Int("segments", len(segments)), zap.Int64("first offset", int64(segments[0].Start)),
-		zap.Int64("last offset", int64(segments[len(segments)-1].Last)))
+		zap.Int("segments", len(segments)), zap.Int64("first_offset", int64(segments[0].Start)),
+		zap.Int64("last_offset", int64(segments[len(segments)-1].Last)))
 }
 
 // maxDeleteErrors is the number of failures in a row after which the store is assumed to be away. A single segment that cannot

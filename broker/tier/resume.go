@@ -272,7 +272,7 @@ func (m *Manager) continueAfter(s *situation, id ids.UUID, found []remote.Stored
 	}
 	if replaced {
 		m.o.Logger.Info("A partition continues after its segments in remote storage", zap.Stringer("partition", s.id.TopicPartition),
-			zap.Int64("log start", int64(after.Start)), zap.Int64("log end", int64(after.End)), zap.Int64("former log end", int64(s.End)))
+			zap.Int64("log_start", int64(after.Start)), zap.Int64("log_end", int64(after.End)), zap.Int64("former_log_end", int64(s.End)))
 	}
 	m.served(s.task)
 	return nil

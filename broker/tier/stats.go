@@ -95,7 +95,7 @@ func (t *task) statsAt(nowMs int64, wrongStore error) PartitionStats {
 		err = errWaits
 	}
 	if err != nil {
-		s.Error = err.Error() + ": " + cureOf(err)
+		s.Error = err.Error() + ": " + fixOf(err)
 	}
 	return s
 }

@@ -66,7 +66,7 @@ func (m *Manager) sweep(s *situation) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	s.sweepAt, s.missing.uncompared = m.nowMs()+m.orphanAge().Milliseconds()/2, false
-	if s.missing.hidden > 0 { // the finding must end soon after its cure
+	if s.missing.hidden > 0 { // the finding must end soon after its fix
 		s.sweepAt = min(s.sweepAt, m.nowMs()+(10*time.Minute).Milliseconds())
 	}
 	if first > s.LogStart {
@@ -97,12 +97,12 @@ func (m *Manager) reportUnknown(s *situation, unknown []remote.Stored) (ends map
 	const found = "Remote storage has segments of a partition that " + ids.RemoteMetadataTopic + " does not name, "
 	if len(lost) > 0 {
 		m.o.Logger.Error(found+"so consumers stop there: recover them with gregor restore",
-			zap.Stringer("partition", s.id.TopicPartition), zap.Strings("objects of one", lost[0].Keys))
+			zap.Stringer("partition", s.id.TopicPartition), zap.Strings("objects_of_one", lost[0].Keys))
 	}
 	if len(hidden) > 0 {
 		m.o.Logger.Error(found+"and the log reuses their offsets: list them with gregor check --store, "+
 			"and move them to another store",
-			zap.Stringer("partition", s.id.TopicPartition), zap.Strings("objects of one", hidden[0].Keys))
+			zap.Stringer("partition", s.id.TopicPartition), zap.Strings("objects_of_one", hidden[0].Keys))
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()

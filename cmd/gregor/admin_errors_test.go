@@ -13,7 +13,7 @@ import (
 func TestEachClientCommandHasPermissions(t *testing.T) {
 	refused := errors.Join(kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.ClusterAuthorizationFailed)
 	for _, cmd := range newRootCommand().Commands() {
-		if isClient(cmd) && !strings.Contains(cli.WithCures(t.Context(), cmd.Name(), refused), "the user needs") {
+		if isClient(cmd) && !strings.Contains(cli.WithFixes(t.Context(), cmd.Name(), refused), "the user needs") {
 			t.Errorf("add gregor %s to tools/cli/permissions.go", cmd.Name())
 		}
 	}

@@ -82,7 +82,7 @@ func run(args []string) int {
 		return tested.Status
 	}
 	if err != nil && connects {
-		command.PrintError(os.Stderr, errors.New(cli.WithCures(ctx, strings.TrimPrefix(found.CommandPath(), "gregor "), err)))
+		command.PrintError(os.Stderr, errors.New(cli.WithFixes(ctx, strings.TrimPrefix(found.CommandPath(), "gregor "), err)))
 	} else if err != nil {
 		command.PrintError(os.Stderr, err)
 	}

@@ -126,7 +126,7 @@ func (c *core) logEvents() {
 	c.logAffected(zap.WarnLevel, "Replicas are no longer eligible as leaders, because they may have lost records", e.disqualified)
 	c.logAffected(zap.InfoLevel, "Partitions have leaders again: the logs of all replicas were compared, "+
 		"and the replicas with the longest logs were elected", e.recovered)
-	c.logAffected(zap.WarnLevel, "Unclean election: not all logs could be compared, so the new leaders may lack acknowledged records", e.unclean)
+	c.logAffected(zap.WarnLevel, "Unclean election: not all logs could be compared, so the new leaders may be missing acknowledged records", e.unclean)
 }
 
 func (c *core) logAffected(level zapcore.Level, text string, a affected) {

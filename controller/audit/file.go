@@ -54,7 +54,7 @@ func (f *logFile) open() (err error) {
 		f.chain = last
 	case last.Sequence >= f.chain.Sequence && last != f.chain:
 		f.log.Warn("The end of the audit log was changed or removed, or was lost in a power failure", zap.String("file", f.path),
-			zap.Int64("last entry", f.chain.Sequence), zap.Int64("last written", last.Sequence), zap.String("its hash", last.Last))
+			zap.Int64("last_entry", f.chain.Sequence), zap.Int64("last_written", last.Sequence), zap.String("hash", last.Last))
 	}
 	f.saveChain()
 	return nil
@@ -166,7 +166,7 @@ func (f *logFile) reopen() error {
 		if name, err = f.moveAway(); err != nil {
 			return err
 		}
-		f.log.Warn("Another program has changed the end of the audit log; the chain continues in a new file", zap.String("changed file", name))
+		f.log.Warn("Another program has changed the end of the audit log; the chain continues in a new file", zap.String("changed_file", name))
 		size = 0
 		next, err = vfs.OpenForAppend(f.path)
 	}
@@ -185,7 +185,7 @@ func (f *logFile) reopen() error {
 	if err := vfs.OS.SyncDir(filepath.Dir(f.path)); err != nil {
 		f.log.Warn("The new audit log may be lost in a power failure", zap.Error(err))
 	}
-	f.log.Info("The audit log continues in a new file", zap.String("file", f.path), zap.Int64("after entry", f.chain.Sequence), zap.String("hash", f.chain.Last))
+	f.log.Info("The audit log continues in a new file", zap.String("file", f.path), zap.Int64("after_entry", f.chain.Sequence), zap.String("hash", f.chain.Last))
 	return nil
 }
 

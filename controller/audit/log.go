@@ -110,7 +110,7 @@ func (a *Log) append(e Entry, flush bool) error {
 	if err != nil {
 		a.missing.Add(1)
 		if a.WriteError() == nil && !a.closed {
-			a.log.Error("Cannot write to the audit log", zap.String("file", a.path), zap.Bool("changes are refused", a.refuse), zap.Error(err))
+			a.log.Error("Cannot write to the audit log", zap.String("file", a.path), zap.Bool("changes_are_refused", a.refuse), zap.Error(err))
 		}
 		a.failure.Store(new(err))
 		return err

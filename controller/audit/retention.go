@@ -77,7 +77,7 @@ func (a *Log) deleteBefore(ms int64, files []rotatedFile) []rotatedFile {
 			a.log.Warn("Cannot delete an old file of the audit log", zap.Error(err))
 			return files[i:]
 		}
-		a.log.Info("Retention has deleted a file of the audit log", zap.String("file", f.path), zap.Int64("last entry", f.last))
+		a.log.Info("Retention has deleted a file of the audit log", zap.String("file", f.path), zap.Int64("last_entry", f.last))
 	}
 	return nil
 }

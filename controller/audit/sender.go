@@ -277,7 +277,7 @@ func (s *sender) sendStored(inMemory Chain, last int64, send func([]byte) error)
 		next = before
 	}
 	s.log.log.Error("Entries of the audit log were removed before they were sent to its topic; verify-topic will report the gap",
-		zap.Int64("last sent", from.Sequence), zap.Int64("next", next.Sequence+1))
+		zap.Int64("last_sent", from.Sequence), zap.Int64("next", next.Sequence+1))
 	s.setSent(next)
 	return nil
 }

@@ -94,7 +94,7 @@ type DiskMove struct {
 type Obstacle struct {
 	Topic     string
 	Partition int32
-	Reason    string // with the cure
+	Reason    string // with the fix
 }
 
 // Plan has at most one move for each partition, the most urgent first.

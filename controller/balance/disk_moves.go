@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// SlowDiskMoveCure follows the report of a move between disks that makes no progress.
-const SlowDiskMoveCure = "if its producers write faster than it copies, raise replica.alter.log.dirs.io.max.bytes.per.second, or the throttle that has set it; otherwise read the broker's log"
+// SlowDiskMoveFix follows the report of a move between disks that makes no progress.
+const SlowDiskMoveFix = "if its producers write faster than it copies, raise replica.alter.log.dirs.io.max.bytes.per.second, or the throttle that has set it; otherwise read the broker's log"
 
 // Reversed returns the move that cancels m while it runs.
 func (m DiskMove) Reversed() DiskMove {

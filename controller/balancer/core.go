@@ -83,7 +83,7 @@ func (c *core) turn(img *image.Image, s settings, now int64) (step *decide.Balan
 	if c.lacking = v.lacking; s.enabled && c.mayMove(&v) {
 		step.Start = c.next(&v)
 	}
-	// Replicas may be missing because a disk is full. Only a plan finds that out, and cures it.
+	// Replicas may be missing because a disk is full. Only a plan finds that out, and fixes it.
 	maybeFull := len(v.lacking) > 0 && !slices.ContainsFunc(slices.Collect(maps.Keys(v.lacking)), func(id ids.NodeID) bool {
 		_, absent := c.absent[id]
 		return absent
@@ -188,7 +188,7 @@ func (c *core) noteLacking(v *survey, tp ids.TopicPartition, p *image.Partition,
 func (c *core) lackingReplica() string {
 	for _, id := range slices.Sorted(maps.Keys(c.lacking)) {
 		if !c.full[id] {
-			return fmt.Sprintf("%v lacks its replica on broker %d", c.lacking[id], id)
+			return fmt.Sprintf("%v is missing its replica on broker %d", c.lacking[id], id)
 		}
 	}
 	return ""
@@ -249,7 +249,7 @@ func (c *core) watchProgress(img *image.Image, v *survey, s settings, now int64)
 	}
 }
 
-// whySlow returns the likely cause of moves that do not end, with its cure.
+// whySlow returns the likely cause of moves that do not end, with its fix.
 func (c *core) whySlow(img *image.Image, running []balance.Move, s settings) string {
 	for _, m := range running {
 		for _, id := range m.To {

@@ -82,7 +82,7 @@ func (c *core) watchDisks(dirs logDirs, s settings, now int64) (cancel []balance
 			m.nearest, m.advanced = log.Size-log.FutureSize, now
 		case now-m.advanced > max(3*s.interval, 30_000):
 			m.advanced = now
-			c.log.Warn("A move between disks makes no progress; "+balance.SlowDiskMoveCure, m.fields()...)
+			c.log.Warn("A move between disks makes no progress; "+balance.SlowDiskMoveFix, m.fields()...)
 		}
 		return false
 	})

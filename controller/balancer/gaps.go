@@ -53,7 +53,7 @@ func (c *core) watchGaps(img *image.Image, dirs logDirs, s settings, now int64) 
 					if grows && !g.reported {
 						c.log.Warn("A reassignment copies more slowly than producers write; "+
 							c.whySlow(img, []balance.Move{decide.RunningMove(tp, p)}, s),
-							zap.Stringer("partition", tp), zap.Int64("bytes left", bytes))
+							zap.Stringer("partition", tp), zap.Int64("bytes_left", bytes))
 					}
 					g = gap{bytes, now, g.reported || grows}
 				}

@@ -45,7 +45,7 @@ func (c *core) plan(img *image.Image, dirs logDirs, s settings, now int64) []bal
 		for _, m := range plan.Moves {
 			bytes += m.Bytes
 		}
-		c.log.Info("Planned moves", zap.Int("count", len(plan.Moves)), zap.Int64("bytes", bytes), zap.String("first reason", plan.Moves[0].Reason))
+		c.log.Info("Planned moves", zap.Int("count", len(plan.Moves)), zap.Int64("bytes", bytes), zap.String("first_reason", plan.Moves[0].Reason))
 	}
 	advice := plan.Warnings
 	if len(plan.Obstacles) > 0 {
@@ -54,7 +54,7 @@ func (c *core) plan(img *image.Image, dirs logDirs, s settings, now int64) []bal
 	}
 	for _, line := range advice {
 		if !slices.Contains(c.advice, line) {
-			c.log.Warn("Balancing is not complete: "+line, zap.Int("partitions that cannot move", len(plan.Obstacles)))
+			c.log.Warn("Balancing is not complete: "+line, zap.Int("partitions_that_cannot_move", len(plan.Obstacles)))
 		}
 	}
 	c.advice = advice

@@ -80,6 +80,6 @@ func (e *Env) giveWay(d *Decision, id ids.NodeID) {
 		return len(d.Records) < MaxRecords
 	})
 	if len(d.Records) > 0 {
-		d.Warning = fmt.Sprintf("Broker %d loses the leadership of %d partitions, because %s. %s", id, len(d.Records), impaired.Problem(), impaired.Cure())
+		d.Warning = fmt.Sprintf("Broker %d loses the leadership of %d partitions, because %s. %s", id, len(d.Records), impaired.Problem(), impaired.Fix())
 	}
 }

@@ -165,7 +165,7 @@ func checkRuleSetting(e *Env, res image.Resource, s setting) *Error {
 	key := definition(res.Type, s.name)
 	switch id := apacheKafkaVoter(e); {
 	case key == nil:
-		return errorf(kerr.InvalidConfig, "%s is no topic rule: the keys end with name.pattern, min.replicas, max.partitions, settings and exempt.pattern.", s.name)
+		return errorf(kerr.InvalidConfig, "%s is not a topic rule: the keys end with name.pattern, min.replicas, max.partitions, settings and exempt.pattern.", s.name)
 	case res.Name != "":
 		return errorf(kerr.InvalidConfig, "%s applies to the whole cluster: set it for all brokers.", s.name)
 	case id != ids.NoNode:

@@ -176,7 +176,7 @@ func (m *member) warning(p Policy) string {
 	if gap := func(n int) int64 { return m.late[n].to - m.late[n].from }; m.stalls {
 		problem += fmt.Sprintf(": heartbeats came after %d, %d and %d ms instead of %d ms", gap(0), gap(1), gap(2), m.report.IntervalMs)
 	}
-	return fmt.Sprintf("Broker %d %s, because %s. %s", m.id, effect, problem, i.Cure())
+	return fmt.Sprintf("Broker %d %s, because %s. %s", m.id, effect, problem, i.Fix())
 }
 
 // impairment leaves out slowness that is only reported, because brokers act on the result.

@@ -20,7 +20,7 @@ func Contradiction(earlier, later *Image) (evidence string) {
 		b := later.Cluster.Broker(old.ID)
 		same := b != nil && b.Incarnation == old.Incarnation
 		if b != nil && (b.Epoch < old.Epoch || b.Epoch == old.Epoch && !same) {
-			evidence = fmt.Sprintf("lacks the registration of broker %d at offset %d", old.ID, old.Epoch)
+			evidence = fmt.Sprintf("is missing the registration of broker %d at offset %d", old.ID, old.Epoch)
 		}
 		related = related || same
 		return evidence == ""
@@ -33,7 +33,7 @@ func Contradiction(earlier, later *Image) (evidence string) {
 	switch {
 	case evidence != "":
 	case later.ProducerIDs.Next < earlier.ProducerIDs.Next:
-		return "lacks producer ids that were given out"
+		return "is missing producer ids that were given out"
 	case !related: // a node's own registration stays while the node is away, unless an administrator removes it
 		return "has none of the topics and none of the registrations that this node knows"
 	}

@@ -271,7 +271,7 @@ func (t *topicsEdit) finishSnapshot() error {
 	})
 	for _, e := range t.byID {
 		if e.holes > 0 {
-			return replayErrorf("topic %s lacks %d of %d partitions", e.name, e.holes, len(e.next))
+			return replayErrorf("topic %s is missing %d of %d partitions", e.name, e.holes, len(e.next))
 		}
 		e.keepUnchanged()
 	}

@@ -72,7 +72,7 @@ func (c *Core) stepProbeReply(m Message, r *FetchReply, at ids.OffsetAndEpoch, n
 	case match == SameBatch:
 		c.endCheck(m, r, true, now)
 	case match == OtherBatch && (committed || r.Entries[0].Epoch == at.Epoch), r.Diverging != nil && committed:
-		c.refuseLeader(m.From, r.Leader, fmt.Sprintf("it lacks the record at offset %d", at.Offset), now)
+		c.refuseLeader(m.From, r.Leader, fmt.Sprintf("it is missing the record at offset %d", at.Offset), now)
 	case committed && r.Snapshot == nil && len(r.Entries) == 0: // its log ends there, but may grow before the next fetch
 		c.pauseRequests(m.From, now)
 	default:

@@ -27,7 +27,7 @@ func (s *prospective) grants(c *Core, r VoteRequest, upToDate bool) bool {
 
 func (s *prospective) poll(c *Core, now int64) int64 {
 	if !c.mayCampaign() { // the node has received a new voter set that does not contain it
-		s.endPreVote(c, "it is no voter any more", now)
+		s.endPreVote(c, "it is no longer a voter", now)
 		return now
 	}
 	if c.stopping {

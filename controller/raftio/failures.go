@@ -50,7 +50,7 @@ func (f *failures) record(address string, err error) {
 	last.Record(err)
 	if cause := last.ToLog(quietFailureTime); cause != nil {
 		f.log.Warn("Requests to a controller fail", zap.String("address", address), zap.Error(cause),
-			zap.String("cluster of this node", f.cluster))
+			zap.String("cluster_of_this_node", f.cluster))
 	}
 }
 
@@ -85,7 +85,7 @@ func (f *failures) logOwnRefusal(req kmsg.Request, resp kmsg.Response) {
 	}
 	if f.refused.Due(request, time.Now()) {
 		f.log.Warn("Refused a node of another cluster: correct its cluster id, or the addresses of its controllers",
-			zap.String("request", request), zap.String("cluster of this node", f.cluster))
+			zap.String("request", request), zap.String("cluster_of_this_node", f.cluster))
 	}
 }
 

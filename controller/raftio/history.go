@@ -121,7 +121,7 @@ func (n *Node) logConflicts(conflicts []raft.Conflict) {
 	for _, x := range conflicts {
 		if at, logged := n.conflictLogged[x.Node]; !logged || x.Seen-at >= conflictInterval {
 			n.conflictLogged[x.Node] = n.now()
-			n.o.Logger.Error(fmt.Sprintf("This node keeps its data and metadata, and ignores another node: %s. %s", x.Text, records.ConflictsCure))
+			n.o.Logger.Error(fmt.Sprintf("This node keeps its data and metadata, and ignores another node: %s. %s", x.Text, records.ConflictsFix))
 		}
 	}
 }

@@ -1,5 +1,5 @@
 # Alerts for gregor. All nodes of a cluster must have the same label job, and other clusters another.
-# The annotation runbook names the cure: a page of the source tree, which the packages install in /usr/share/doc/gregor.
+# The annotation runbook names the fix: a page of the source tree, which the packages install in /usr/share/doc/gregor.
 #
 # increase() misses what a process counts before its first scrape. So a rule for a rare event has three parts: the counter
 # has grown, it differs from the last value of its series or is new, or it is above 0 in a process that has just started.
@@ -115,7 +115,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "The controller {{ $labels.instance }} is no voter."
+          summary: "The controller {{ $labels.instance }} is not a voter."
           runbook: docs/guide/troubleshooting.md#controllers
       - alert: GregorElectionDoesNotEnd
         expr: group by (job, instance) (kafka_server_raftmetrics_current_state{current_state=~"candidate|prospective.*|unattached.*"})
@@ -200,7 +200,7 @@ groups:
           or kafka_controller_controllerstats_uncleanleaderelections_total > 0 and on (job, instance) time() - process_start_time_seconds < 600
         labels: {severity: critical}
         annotations:
-          summary: "A new leader in {{ $labels.job }} may lack records."
+          summary: "A new leader in {{ $labels.job }} may be missing records."
           runbook: docs/guide/troubleshooting.md#replication
       - alert: GregorRecordsTruncated
         expr: |

@@ -207,7 +207,7 @@ tests:
         eval_time: 20m
         exp_alerts:
           - exp_labels: {job: bad, instance: node1, severity: warning}
-            exp_annotations: {summary: "The controller node1 is no voter.", runbook: "docs/guide/troubleshooting.md#controllers"}
+            exp_annotations: {summary: "The controller node1 is not a voter.", runbook: "docs/guide/troubleshooting.md#controllers"}
   - name: GregorElectionDoesNotEnd
     interval: 1m
     input_series:
@@ -322,7 +322,7 @@ tests:
         eval_time: 20m
         exp_alerts:
           - exp_labels: {job: bad, instance: node1, severity: critical}
-            exp_annotations: {summary: "A new leader in bad may lack records.", runbook: "docs/guide/troubleshooting.md#replication"}
+            exp_annotations: {summary: "A new leader in bad may be missing records.", runbook: "docs/guide/troubleshooting.md#replication"}
   - name: GregorRecordsTruncated
     interval: 1m
     input_series:
@@ -693,7 +693,7 @@ tests:
         eval_time: 35m
         exp_alerts:
           - exp_labels: {job: bad, instance: node1, severity: critical}
-            exp_annotations: {summary: "A new leader in bad may lack records.", runbook: "docs/guide/troubleshooting.md#replication"}
+            exp_annotations: {summary: "A new leader in bad may be missing records.", runbook: "docs/guide/troubleshooting.md#replication"}
       - {alertname: GregorUncleanElection, eval_time: 45m}
       - alertname: GregorRecordsTruncated
         eval_time: 35m
@@ -751,7 +751,7 @@ tests:
         eval_time: 35m
         exp_alerts:
           - exp_labels: {job: bad, instance: node1, severity: critical}
-            exp_annotations: {summary: "A new leader in bad may lack records.", runbook: "docs/guide/troubleshooting.md#replication"}
+            exp_annotations: {summary: "A new leader in bad may be missing records.", runbook: "docs/guide/troubleshooting.md#replication"}
       - {alertname: GregorUncleanElection, eval_time: 45m}
       - alertname: GregorRecordsTruncated
         eval_time: 35m

@@ -47,7 +47,7 @@ func (gs *Groups) Join(j JoinRequest, now int64) Effects {
 	case mismatch != nil:
 		j.refuse(&e, j.Req.MemberID, mismatch)
 		if mismatch.Retriable {
-			gs.rebalanceOrComplete(g, "a new member lacks the protocol of the loaded members", now, &e)
+			gs.rebalanceOrComplete(g, "a new member is missing the protocol of the loaded members", now, &e)
 		}
 	case j.Req.MemberID == "":
 		gs.joinNew(g, &j, now, &e)

@@ -1,8 +1,8 @@
 package deliverycoord
 
 import (
-	"github.com/gregorbroker/gregor/groupcoord/runtime"
 	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
+	"github.com/gregorbroker/gregor/groupcoord/runtime"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"go.uber.org/zap"
 )

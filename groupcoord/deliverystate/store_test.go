@@ -1,4 +1,4 @@
-package sharestate_test
+package deliverystate_test
 
 import (
 	"testing"

@@ -102,7 +102,7 @@ func (sh *shard) complete(m *txnstate.Markers) {
 		d := now.store.Complete(m, txnstate.Context{Now: at, Version: sh.s.o.Version(), FreshID: -1})
 		return runtime.Outcome{Records: d.Records, Done: func(_ int64, err error) {
 			if err != nil && !errors.Is(err, runtime.ErrCommitTimeout) && !errors.Is(err, runtime.ErrNotCoordinator) {
-				sh.s.o.Logger.Warn("could not complete a transaction, trying again", zap.String("transactionalId", m.TransactionalID), zap.Error(err))
+				sh.s.o.Logger.Warn("could not complete a transaction, trying again", zap.String("transactional_id", m.TransactionalID), zap.Error(err))
 				sh.s.o.Clock.AfterFunc(retryAfter, func() { sh.complete(m) })
 				return
 			}
@@ -190,8 +190,8 @@ func (sh *shard) Expire(now int64) runtime.Outcome {
 // abort ends a transaction whose timeout has passed.
 func (sh *shard) abort(t *txnstate.Transaction, now int64) {
 	producer := t.Producer()
-	sh.s.o.Logger.Info("aborting a transaction that timed out", zap.String("transactionalId", t.ID), zap.Int64("producerId", producer.ID),
-		zap.Int64("openMs", now-t.Value.TransactionStartTimestampMs), zap.Int32("timeoutMs", t.Value.TransactionTimeoutMs))
+	sh.s.o.Logger.Info("aborting a transaction that timed out", zap.String("transactional_id", t.ID), zap.Int64("producer_id", producer.ID),
+		zap.Int64("open_ms", now-t.Value.TransactionStartTimestampMs), zap.Int32("timeout_ms", t.Value.TransactionTimeoutMs))
 	sh.s.start(&operation{id: t.ID, own: true, decide: func(store *txnstate.Store, x txnstate.Context) txnstate.Decision {
 		if now := store.Get(t.ID); now == nil || now.Status() != txnstate.Ongoing || now.Producer() != producer {
 			return txnstate.Decision{}

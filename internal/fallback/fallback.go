@@ -16,7 +16,7 @@ type Fallback struct {
 	// Effect says what the node does worse. It is a constant text, so that the list stays short.
 	Effect string `json:"effect"`
 	Error  string `json:"error"`
-	Cure   string `json:"cure"`
+	Fix    string `json:"cure"`
 }
 
 var (
@@ -25,11 +25,11 @@ var (
 )
 
 // Record adds an entry, unless the list has one with this effect.
-func Record(effect string, err error, cure string) {
+func Record(effect string, err error, fix string) {
 	mu.Lock()
 	defer mu.Unlock()
 	if !slices.ContainsFunc(recorded, func(f Fallback) bool { return f.Effect == effect }) {
-		recorded = append(recorded, Fallback{Effect: effect, Error: err.Error(), Cure: cure})
+		recorded = append(recorded, Fallback{Effect: effect, Error: err.Error(), Fix: fix})
 	}
 }
 

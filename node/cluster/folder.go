@@ -62,7 +62,7 @@ type MismatchError struct {
 
 func (e *MismatchError) Error() string {
 	if e.Nodes == 0 {
-		return fmt.Sprintf("%s is the folder of a single node, not of a cluster: open it with gregor.Start, or choose another Dir", e.Dir)
+		return fmt.Sprintf("%s is the directory of a single node, not of a cluster: open it with gregor.Start, or choose another Dir", e.Dir)
 	}
 	return fmt.Sprintf("%s holds a cluster with Nodes %d, Controllers %d and LogDirs %d: give these options, or choose another Dir", e.Dir, e.Nodes, e.Controllers, e.LogDirs)
 }
@@ -96,7 +96,7 @@ func openFolder(o Options) (*folder, layout, error) {
 		}
 	}
 	if err == nil && strings.Contains(f.path, ",") {
-		err = fmt.Errorf("%s has a comma, which separates the folders in log.dirs: choose another folder", f.path)
+		err = fmt.Errorf("%s has a comma, which separates the directories in log.dirs: choose another directory", f.path)
 	}
 	if err != nil {
 		return nil, l, errors.Join(err, f.close(false))
@@ -116,7 +116,7 @@ func (f *folder) openKept(dir string, want layout) (l layout, err error) {
 	}
 	if f.lock, err = vfs.OS.Lock(filepath.Join(f.path, lockFile)); err != nil {
 		if f.created = false; errors.Is(err, vfs.ErrLocked) {
-			err = fmt.Errorf("%s is in use by another cluster: stop that one, or choose another folder", f.path)
+			err = fmt.Errorf("%s is in use by another cluster: stop that one, or choose another directory", f.path)
 		}
 		return l, err
 	}
@@ -150,7 +150,7 @@ func (f *folder) checkQuorum(l layout) error {
 	if controllers-len(lost) > controllers/2 {
 		return nil
 	}
-	return fmt.Errorf("%s has lost the metadata log in %s, so its controllers have no majority: restore it, or choose another folder", f.path, strings.Join(lost, ", "))
+	return fmt.Errorf("%s has lost the metadata log in %s, so its controllers have no majority: restore it, or choose another directory", f.path, strings.Join(lost, ", "))
 }
 
 // refuseOtherFiles returns an error unless the folder is new, empty or that of a cluster.
@@ -174,7 +174,7 @@ func (f *folder) refuseOtherFiles() error {
 		}
 	}
 	if other != "" {
-		return fmt.Errorf("%s is not empty (it has %s) and holds no cluster (it has no %s): choose an empty or new folder", f.path, other, layoutFile)
+		return fmt.Errorf("%s is not empty (it has %s) and holds no cluster (it has no %s): choose an empty or new directory", f.path, other, layoutFile)
 	}
 	return nil
 }
@@ -206,7 +206,7 @@ func readLayout(dir string) (l layout, err error) {
 		}
 	}
 	if err != nil {
-		return l, fmt.Errorf("%s is damaged (%w): restore it, or choose another folder", name, err)
+		return l, fmt.Errorf("%s is damaged (%w): restore it, or choose another directory", name, err)
 	}
 	return l, nil
 }

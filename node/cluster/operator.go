@@ -115,7 +115,7 @@ func (c *Cluster) FormatAgain(controllers []int) error {
 func wipeMetadata(controllers []*member) error {
 	for _, m := range controllers {
 		if !m.isController() || !m.run.Load().hasEnded() {
-			return fmt.Errorf("node %d is running, or is no controller", m.ID)
+			return fmt.Errorf("node %d is running, or is not a controller", m.ID)
 		}
 		m.formatted.Store(false)
 		if err := m.disks[0].Wipe(); err != nil {

@@ -154,7 +154,7 @@ func (o Options) checkUsers() error {
 	for _, u := range o.Users {
 		switch {
 		case u.Name == "" || u.Password == "":
-			return fmt.Errorf("user %q lacks a name or a password: give both", u.Name)
+			return fmt.Errorf("user %q is missing a name or a password: give both", u.Name)
 		case u.Name == nodeUser:
 			return fmt.Errorf("the nodes log in to each other as %q: choose another name", nodeUser)
 		case seen[u.Name]:

@@ -112,7 +112,7 @@ func (c *Cluster) createUsers(ctx context.Context, broker string) error {
 	}
 	return c.awaitImages(ctx, func(img *image.Image) error { // the last request is applied as a whole
 		if stored := img.Scram.Get(image.ScramSHA512, c.o.Users[len(c.o.Users)-1].Name); stored == nil || !bytes.HasPrefix(stored.Salt, salt) {
-			return errors.New("its metadata lacks the users")
+			return errors.New("its metadata is missing the users")
 		}
 		return nil
 	})
@@ -172,7 +172,7 @@ func (c *Cluster) createACLBatch(ctx context.Context, broker string, acls []ACL)
 	return c.awaitImages(ctx, func(img *image.Image) error {
 		for _, e := range req.Creations {
 			if !hasACL(img, e) {
-				return errors.New("its metadata lacks the ACLs")
+				return errors.New("its metadata is missing the ACLs")
 			}
 		}
 		return nil
@@ -258,7 +258,7 @@ func (c *Cluster) createTopicBatch(ctx context.Context, broker string, topics []
 		for _, t := range topics {
 			stored := img.Topics.ByName(t.Name)
 			if stored == nil || slices.ContainsFunc(stored.Partitions, func(p *image.Partition) bool { return p.Leader == ids.NoNode }) {
-				return fmt.Errorf("its metadata lacks the leaders of topic %q", t.Name)
+				return fmt.Errorf("its metadata is missing the leaders of topic %q", t.Name)
 			}
 		}
 		return nil

@@ -125,7 +125,7 @@ func (c *Cluster) Restart(nodes []int) error {
 	if err != nil {
 		return err
 	}
-	_ = c.stopTogether(runs) // a node with a failed disk cannot stop cleanly, and the restart is its cure
+	_ = c.stopTogether(runs) // a node with a failed disk cannot stop cleanly, and the restart is its fix
 	return c.startAndWait(nodes, func(members []*member) ([]*member, error) { return members, nil })
 }
 

@@ -68,7 +68,7 @@ func (c *Cluster) allKnowAll(context.Context) error {
 			id := ids.NodeID(r.member.ID)
 			b, latest := img.Cluster.Broker(id), newest.Cluster.Broker(id)
 			if b == nil || latest == nil || b.Fenced || b.Epoch < latest.Epoch {
-				return fmt.Errorf("its metadata lacks broker %d", id)
+				return fmt.Errorf("its metadata is missing broker %d", id)
 			}
 		}
 		return nil
@@ -131,7 +131,7 @@ func (c *Cluster) inSync(ctx context.Context) error {
 			return fmt.Errorf("node %d is starting or stopping", r.member.ID)
 		}
 		if !catchesUp(ctx, n.Image, before) {
-			return fmt.Errorf("node %d lacks the newest metadata", r.member.ID)
+			return fmt.Errorf("node %d is missing the newest metadata", r.member.ID)
 		}
 		if err := n.InSync(ctx); err != nil {
 			return fmt.Errorf("node %d: %w", r.member.ID, err)

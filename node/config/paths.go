@@ -15,7 +15,7 @@ var pathMistakes = []struct {
 }{
 	{lazyregexp.New(`\s#`), "the comment is part of the path; write it on a line of its own"},
 	{lazyregexp.New(`(^|,)\s*["'“‘]|["'”’]$`), "the quotes are part of the path; remove them"},
-	{lazyregexp.New(`(^|,)\s*~`), "~ is the name of a folder here, not the home directory; write the whole path"},
+	{lazyregexp.New(`(^|,)\s*~`), "~ is the name of a directory here, not the home directory; write the whole path"},
 	// C:\kafka\data is read as C:kafkadata, and .\temp has a tab.
 	{lazyregexp.New(`(^|,)\s*[A-Za-z]:[^/\\]|[^\s,][\t\n\r\f][^\s,]`), "a single backslash begins an escape; write / instead"},
 	// These are the bytes of one character in UTF-8.

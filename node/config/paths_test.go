@@ -8,7 +8,7 @@ import (
 func TestPathWarnings(t *testing.T) {
 	for line, want := range map[string]string{
 		`log.dirs="/a"`:                             "quotes",
-		`log.dirs=/a, ~/b`:                          "~ is the name of a folder",
+		`log.dirs=/a, ~/b`:                          "~ is the name of a directory",
 		`metadata.log.dir=/a # b`:                   "comment",
 		`log.dirs=/a~1/#2/ann's/b`:                  "",
 		`ssl.key.password="a" #`:                    "",

@@ -14,7 +14,7 @@ func TestLoadRefusesSettingsThatItCannotApply(t *testing.T) {
 		"another authorizer":        {map[string]string{"authorizer.class.name": "io.example.Authorizer"}, []string{"authorizer.class.name", "set org.apache.kafka.metadata.authorizer.StandardAuthorizer"}},
 		"another principal builder": {map[string]string{"authorizer.class.name": StandardAuthorizer, "principal.builder.class": "io.example.Builder"}, []string{"principal.builder.class", "remove the key"}},
 		"a super user without type": {map[string]string{"authorizer.class.name": StandardAuthorizer, "super.users": "admin"}, []string{"super.users", "User:admin"}},
-		"one folder twice":          {map[string]string{"log.dirs": "/a,/b,/a/"}, []string{"Duplicate log directory found", "/a/"}},
+		"one directory twice":       {map[string]string{"log.dirs": "/a,/b,/a/"}, []string{"Duplicate log directory found", "/a/"}},
 		"two listeners on one port": {map[string]string{"gregor.http.listener": "127.0.0.1:9092"}, []string{"gregor.http.listener", "PLAINTEXT://:9092"}},
 		"no address":                {map[string]string{"gregor.http.listener": "9404"}, []string{"gregor.http.listener", "host:port"}},
 		"no port":                   {map[string]string{"gregor.http.listener": "localhost:http"}, []string{"gregor.http.listener", "host:port"}},

@@ -57,7 +57,7 @@ func emptyDirsOf(fsys vfs.FS, n *config.Node, allowOtherFiles bool) (empty []str
 			return nil, err
 		}
 		if other != "" {
-			return nil, fmt.Errorf("%s is not empty (it has %s) and not a folder of gregor or Kafka (it has no meta.properties): choose an empty or new one", dir, other)
+			return nil, fmt.Errorf("%s is not empty (it has %s) and not a directory of gregor or Kafka (it has no meta.properties): choose an empty or new one", dir, other)
 		}
 		empty = append(empty, dir)
 	}
@@ -72,7 +72,7 @@ func refuseLocked(fsys vfs.FS, dir string) error {
 	}
 	lock, err := fsys.Lock(name)
 	if errors.Is(err, vfs.ErrLocked) {
-		return fmt.Errorf("%s is locked by another process: stop the server that uses it, or use another folder", dir)
+		return fmt.Errorf("%s is locked by another process: stop the server that uses it, or use another directory", dir)
 	}
 	if err != nil {
 		return err

@@ -88,10 +88,10 @@ func emptyDirs(o Options) ([]string, error) {
 			return nil, err
 		}
 		if m.ClusterID != o.ClusterID {
-			return nil, fmt.Errorf("%s belongs to cluster %s, not %s: use that cluster id, or another folder", dir, m.ClusterID, o.ClusterID)
+			return nil, fmt.Errorf("%s belongs to cluster %s, not %s: use that cluster id, or another directory", dir, m.ClusterID, o.ClusterID)
 		}
 		if m.HasNodeID && m.NodeID != o.NodeID {
-			return nil, fmt.Errorf("%s belongs to node %d, not %d: correct node.id, or use another folder", dir, m.NodeID, o.NodeID)
+			return nil, fmt.Errorf("%s belongs to node %d, not %d: correct node.id, or use another directory", dir, m.NodeID, o.NodeID)
 		}
 		if !o.IgnoreFormatted {
 			return nil, fmt.Errorf("Log directory %s is already formatted. Use --ignore-formatted to ignore this directory and format the others.", dir)

@@ -130,7 +130,7 @@ func ConfiguredUser(n *config.Node, rnd io.Reader) ([]records.Record, error) {
 	}
 	r, err := ParseScram(text, rnd)
 	if err != nil {
-		return nil, fmt.Errorf("gregor.format.scram is no argument of %w", err)
+		return nil, fmt.Errorf("gregor.format.scram is not an argument of %w", err)
 	}
 	return []records.Record{r}, nil
 }

@@ -74,7 +74,7 @@ func (a AtStart) Run() error {
 			return err
 		}
 	}
-	a.Log.Info("Formatting empty folders", zap.Strings("dirs", empty), zap.String("cluster", clusterID), zap.Bool("foundsQuorum", voters != nil))
+	a.Log.Info("Formatting empty directories", zap.Strings("dirs", empty), zap.String("cluster", clusterID), zap.Bool("founds_quorum", voters != nil))
 	return Empty(vfs.OS, a.Config, clusterID, voters, scram...)
 }
 
@@ -89,15 +89,15 @@ func (a AtStart) stored() (clusterID string, hasMetadata bool, err error) {
 			}
 		}
 		if err == nil && a.ClusterID != "" && meta.ClusterID != a.ClusterID {
-			return "", false, fmt.Errorf("%s belongs to cluster %s, not %s: correct %s, or use another folder", dir, meta.ClusterID, a.ClusterID, a.Setting)
+			return "", false, fmt.Errorf("%s belongs to cluster %s, not %s: correct %s, or use another directory", dir, meta.ClusterID, a.ClusterID, a.Setting)
 		}
 		clusterID = cmp.Or(clusterID, meta.ClusterID)
 	}
 	switch {
 	case hasMetadata && a.Alone && len(n.Voters) == 0 && LacksMetadataLog(n.MetadataDir): // the log names the voters, so none would be elected
-		err = fmt.Errorf("%s has lost its metadata log (%s): restore it with gregor quorum recover --from, or empty all folders", n.MetadataDir, MetadataFolder)
+		err = fmt.Errorf("%s has lost its metadata log (%s): restore it with gregor quorum recover --from, or empty all directories", n.MetadataDir, MetadataFolder)
 	case !hasMetadata && a.Alone && clusterID != "": // a new quorum would not know the topics, and the broker would set them aside
-		err = fmt.Errorf("%s has no metadata log, but other folders of the node have data: restore it with gregor quorum recover --from, or empty all folders", n.MetadataDir)
+		err = fmt.Errorf("%s has no metadata log, but other directories of the node have data: restore it with gregor quorum recover --from, or empty all directories", n.MetadataDir)
 	}
 	return clusterID, hasMetadata, err
 }
@@ -125,7 +125,7 @@ func (a AtStart) firstVoters(clusterID string, hasData bool) ([]raft.Voter, erro
 				if slices.ContainsFunc(views, hasRefused) {
 					level = zap.WarnLevel
 				}
-				a.Log.Log(level, "The metadata folder is empty; waiting before it is formatted", zap.String("reason", reason))
+				a.Log.Log(level, "The metadata directory is empty; waiting before it is formatted", zap.String("reason", reason))
 			}
 			return reason == ""
 		})
@@ -155,7 +155,7 @@ func reasonToWait(views []QuorumView, self ids.NodeID, static, hasData bool) str
 			if i := slices.IndexFunc(views, hasRefused); i >= 0 {
 				return fmt.Sprintf("controller %s: %v", views[i].Address, failure.WithFix(views[i].Err))
 			}
-			return "the other voters have no leader, and a vote of this node could elect one that lacks metadata: start the other controllers; if most are lost, run gregor quorum recover"
+			return "the other voters have no leader, and a vote of this node could elect one that is missing metadata: start the other controllers; if most are lost, run gregor quorum recover"
 		}
 		return ""
 	}

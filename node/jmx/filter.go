@@ -103,7 +103,7 @@ func parseObjectPattern(text string) (objectPattern, error) {
 		p.keys[name], valid = wildcards(value), valid && hasValue
 	}
 	if !valid {
-		return p, fmt.Errorf("%q is no object name: write DOMAIN:KEY=VALUE,* or DOMAIN:*", text)
+		return p, fmt.Errorf("%q is not an object name: write DOMAIN:KEY=VALUE,* or DOMAIN:*", text)
 	}
 	return p, nil
 }

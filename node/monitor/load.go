@@ -74,7 +74,7 @@ func Idle(servers ...*conn.Server) Source {
 func DiskIO(p *Page) {
 	text, err := os.ReadFile("/proc/self/io")
 	if errors.Is(err, os.ErrPermission) {
-		fallback.Record("the metrics lack the bytes of the disks", err, "Let the node read this file, and restart")
+		fallback.Record("the metrics are missing the bytes of the disks", err, "Let the node read this file, and restart")
 	}
 	for line := range strings.Lines(string(text)) {
 		field, value, _ := strings.Cut(line, ":")

@@ -13,8 +13,8 @@ func LogDirs(online func() []*logdir.Dir) Source {
 				p.Own("gregor_log_directory_total_bytes", "Size of the file system of a log directory.", float64(total), dir)
 			}
 			strays := d.Strays()
-			p.Own("gregor_log_directory_stray_folders", "Folders that the broker has set aside and that may have records. It deletes only those whose records the leader has.", float64(strays.Folders), dir)
-			p.Own("gregor_log_directory_stray_bytes", "Size of the stray folders in a log directory.", float64(strays.Bytes), dir)
+			p.Own("gregor_log_directory_stray_folders", "Directories that the broker has set aside and that may have records. It deletes only those whose records the leader has.", float64(strays.Folders), dir)
+			p.Own("gregor_log_directory_stray_bytes", "Size of the stray directories in a log directory.", float64(strays.Bytes), dir)
 		}
 	}
 }

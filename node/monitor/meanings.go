@@ -150,7 +150,7 @@ var meanings = map[string]string{
 	"kafka_server_replicamanager_isrexpands_total":          "Times that this broker has expanded an ISR, because a follower caught up.",
 	"kafka_server_replicamanager_failedisrupdates_total":    "Changes of an ISR that this broker has asked for and that have failed.",
 
-	"kafka_server_replicafetchermanager_maxlag":                   "Most records that a follower on this broker lacked at its last fetch.",
+	"kafka_server_replicafetchermanager_maxlag":                   "Most records that a follower on this broker was missing at its last fetch.",
 	"kafka_server_brokertopicmetrics_replicationbytesin_total":    "Bytes that this broker has copied from leaders.",
 	"kafka_server_brokertopicmetrics_replicationbytesout_total":   "Bytes that followers have copied from this broker.",
 	"kafka_server_brokertopicmetrics_reassignmentbytesin_total":   "Bytes that this broker has copied for replicas that move to it. They also count as replication.",

@@ -58,7 +58,7 @@ func (p *plan) readCopies() error {
 		}
 	}
 	if own.err != nil && !errors.Is(own.err, errEmpty) { // it may be the newest copy
-		return fmt.Errorf("cannot read %s: %w: remove the cause, or move this folder away and use --from", own.folder, own.err)
+		return fmt.Errorf("cannot read %s: %w: remove the cause, or move this directory away and use --from", own.folder, own.err)
 	}
 	p.copies = []*logCopy{own}
 	for _, dir := range p.From {

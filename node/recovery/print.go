@@ -65,10 +65,10 @@ func (p *plan) printPlan(out io.Writer) {
 	list("These topics adopt replicas; new topics keep all records until you set their retention", p.adopted)
 	list("These deleted topics can be undeleted, and their time for that begins again", p.deleted)
 	fmt.Fprintf(out, "\nWhat may be lost:\n  Changes after %s to topics, assignments, settings, users, ACLs and quotas.\n", p.source.lastWritten())
-	fmt.Fprintln(out, "  Retention and permissions of that time apply again. Replicas that this metadata lacks become stray folders.")
+	fmt.Fprintln(out, "  Retention and permissions of that time apply again. Replicas that this metadata does not have become stray directories.")
 	fmt.Fprintln(out, "  Topics that were deleted later exist again, with the records that the brokers have kept for their undeletion.")
 	fmt.Fprintln(out, "  A node with a newer copy will refuse this one. To compare, run this command without --execute on every node.")
-	list("This node has replicas that the metadata lacks; find a newer copy, or use --adopt", p.unknown)
+	list("This node has replicas that the metadata does not have; find a newer copy, or use --adopt", p.unknown)
 	list("These topics cannot be adopted, because their topic ids differ or are missing", p.ambiguous)
 }
 

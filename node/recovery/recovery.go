@@ -73,7 +73,7 @@ type plan struct {
 func Run(o Options, out io.Writer) error {
 	p := &plan{Options: o}
 	if o.Execute && !o.Config.Controller {
-		return fmt.Errorf("node %d is no controller: copy its %s and %s to a controller, and name the copy there with --from", o.Config.ID, logdir.MetaFile, format.MetadataFolder)
+		return fmt.Errorf("node %d is not a controller: copy its %s and %s to a controller, and name the copy there with --from", o.Config.ID, logdir.MetaFile, format.MetadataFolder)
 	}
 	formatted, err := p.readIdentity()
 	if err != nil {
@@ -94,7 +94,7 @@ func Run(o Options, out io.Writer) error {
 		return err
 	}
 	if !o.Config.Controller {
-		_, err := fmt.Fprintln(out, "\nThis node is no controller. If its copy is the newest, give it to a controller with --from.")
+		_, err := fmt.Fprintln(out, "\nThis node is not a controller. If its copy is the newest, give it to a controller with --from.")
 		return err
 	}
 	if err := p.rewrite(); err != nil {
@@ -135,7 +135,7 @@ func (p *plan) readIdentity() (formatted bool, err error) {
 			return false, err
 		}
 		if meta.HasNodeID && meta.NodeID != p.Config.ID {
-			return false, fmt.Errorf("%s belongs to node %d, but node.id is %d: correct node.id, or use an empty folder and name this one with --from", dir, meta.NodeID, p.Config.ID)
+			return false, fmt.Errorf("%s belongs to node %d, but node.id is %d: correct node.id, or use an empty directory and name this one with --from", dir, meta.NodeID, p.Config.ID)
 		}
 		formatted = formatted || dir == p.Config.MetadataDir
 	}
@@ -152,7 +152,7 @@ func (p *plan) readMeta(dir string) (logdir.MetaProperties, error) {
 	case p.clusterID == "":
 		p.clusterID = meta.ClusterID
 	case p.clusterID != meta.ClusterID:
-		err = fmt.Errorf("%s belongs to cluster %s, not %s: use only folders of one cluster", dir, meta.ClusterID, p.clusterID)
+		err = fmt.Errorf("%s belongs to cluster %s, not %s: use only directories of one cluster", dir, meta.ClusterID, p.clusterID)
 	}
 	return meta, err
 }

@@ -149,7 +149,7 @@ func TestChoiceOfTheSource(t *testing.T) {
 func TestRefusalsChangeNothing(t *testing.T) {
 	for want, change := range map[string]func(*Options){
 		"<nil>":                    func(o *Options) { o.Execute = false },
-		"is no controller":         func(o *Options) { o.Config.Controller = false },
+		"is not a controller":      func(o *Options) { o.Config.Controller = false },
 		"belongs to node 1":        func(o *Options) { o.Config.ID = 2 },
 		"stop the node first":      func(o *Options) { _, _ = o.FS.Lock("/own/.lock") },
 		"gregor restore --from":    func(o *Options) { o.From = []string{"/b"}; must(t, o.FS.MkdirAll("/b/gregor-backup")) },

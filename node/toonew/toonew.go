@@ -84,7 +84,7 @@ func findInBootstrap(fsys vfs.FS, files ...string) (*Finding, error) {
 	if f == nil {
 		return nil, nil
 	}
-	err := fmt.Errorf("%w; if the cluster is new, empty the folder and run gregor format", f.Err)
+	err := fmt.Errorf("%w; if the cluster is new, empty the directory and run gregor format", f.Err)
 	return &Finding{Err: err, Committed: true, Bootstrap: true}, nil
 }
 

@@ -15,7 +15,7 @@ func ParseRequiredClaim(text string) (name string, values []string, err error) {
 	name = trim(name)
 	isExpression := strings.HasPrefix(name, "@") || strings.HasPrefix(list, "=") || strings.HasSuffix(name, "!")
 	if name == "" || isExpression || slices.Contains(values, "") {
-		return "", nil, fmt.Errorf("%q is no claim with its values: write name=value, or name=one|other", text)
+		return "", nil, fmt.Errorf("%q is not a claim with its values: write name=value, or name=one|other", text)
 	}
 	return name, values, nil
 }

@@ -85,7 +85,7 @@ var ownKeys = []row{
 	{"gregor.balance.auto.rate", Long, "52428800", atLeast(1000), Low, ClusterWide, acts | internal,
 		"Bytes per second that each broker may send, and receive, for the moves of the automatic balancer."},
 	{"gregor.format.cluster.id", String, null, nil, Low, ReadOnly, acts | internal,
-		"Id of the cluster, which gregor init writes. The node then formats its folders if all are empty and gregor.audit.log.file does not exist, and relative paths begin at the folder of its file."},
+		"Id of the cluster, which gregor init writes. The node then formats its directories if all are empty and gregor.audit.log.file does not exist, and relative paths begin at the directory of its file."},
 	{"gregor.format.scram", Password, null, nil, Low, ReadOnly, acts | internal,
 		"The first user of a new cluster, written like an argument of gregor format --add-scram. It applies only when a controller is formatted."},
 	{"gregor.http.listener", String, null, hostAndPort{}, Low, ReadOnly, acts | internal,

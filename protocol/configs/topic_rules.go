@@ -44,7 +44,7 @@ func ParseSettingRule(text string) (SettingRule, error) {
 	key, allowed, _ := strings.Cut(text, "=")
 	d, ok := Lookup(Topic, trim(key))
 	if !ok {
-		return SettingRule{}, fmt.Errorf("%q is no setting of a topic: write rules such as retention.ms=3600000..604800000,cleanup.policy=delete|compact", key)
+		return SettingRule{}, fmt.Errorf("%q is not a setting of a topic: write rules such as retention.ms=3600000..604800000,cleanup.policy=delete|compact", key)
 	}
 	r := SettingRule{Key: d, Allowed: trim(allowed)}
 	for choice := range strings.SplitSeq(allowed, "|") {
@@ -62,7 +62,7 @@ func (r SettingRule) parseRange(text string) (x valueRange, err error) {
 	if !isRange {
 		high = low
 	} else if !slices.Contains([]Type{Int, Long, Double}, r.Key.Type) {
-		return x, fmt.Errorf("%s is no number: separate its values by |", r.Key.Name)
+		return x, fmt.Errorf("%s is not a number: separate its values by |", r.Key.Name)
 	}
 	if trim(low) != "" {
 		x.low, err = r.Key.Parse(low)

@@ -519,8 +519,8 @@ func TestLogOfUnsupportedClients(t *testing.T) {
 		t.Fatalf("%d lines for one client: %v", logged.Len(), logged.All())
 	}
 	fields := logged.All()[0].ContextMap()
-	for name, want := range map[string]string{"clientId": "c", "software": "old-client 0.9", "request": "Fetch", "served": "4 to 18",
-		"cure": "the client is too old: update its library to one for Kafka 2.1 or later"} {
+	for name, want := range map[string]string{"client_id": "c", "software": "old-client 0.9", "request": "Fetch", "served": "4 to 18",
+		"fix": "the client is too old: update its library to one for Kafka 2.1 or later"} {
 		if fields[name] != want {
 			t.Errorf("%s is %v, want %s", name, fields[name], want)
 		}

@@ -21,7 +21,7 @@ func (s *Server) logRequest(c *Call, sent time.Time) {
 // stack would otherwise have to grow.
 func (s *Server) writeRequestLine(c *Call, sent time.Time) {
 	s.requestLog.Debug("Completed a request",
-		zap.Stringer("key", c.Header.Key), zap.Int16("version", c.Header.Version), zap.String("clientId", c.Header.ClientID),
+		zap.Stringer("key", c.Header.Key), zap.Int16("version", c.Header.Version), zap.String("client_id", c.Header.ClientID),
 		zap.Stringer("principal", c.Principal()), zap.Stringer("peer", c.Conn.RemoteAddr()), zap.String("listener", c.Listener),
 		zap.Int("bytes", c.bodySize), zap.Bool("failed", c.failed), zap.Duration("took", sent.Sub(c.Received)))
 }

@@ -40,18 +40,18 @@ func (c *Conn) describeClient(h frame.Header, err error) error {
 
 // fields returns the details for the log line.
 func (e *unsupportedError) fields() []zap.Field {
-	served, cure := "no version", "use a client library that supports Kafka 4"
+	served, fix := "no version", "use a client library that supports Kafka 4"
 	if key, ok := apikey.Lookup(e.header.Key); ok && key.Max >= key.Min {
 		served = fmt.Sprintf("%d to %d", key.Min, key.Max)
 		switch v := e.header.Version; {
 		case key.Exists(v):
-			served, cure = "not on this listener", "docs/reference/compatibility.md lists the requests that gregor serves"
+			served, fix = "not on this listener", "docs/reference/compatibility.md lists the requests that gregor serves"
 		case v < key.Min:
-			cure = "the client is too old: update its library to one for Kafka 2.1 or later"
+			fix = "the client is too old: update its library to one for Kafka 2.1 or later"
 		default:
-			cure = "the client is newer than this broker: let it ask for the versions served (ApiVersions), or use an older library"
+			fix = "the client is newer than this broker: let it ask for the versions served (ApiVersions), or use an older library"
 		}
 	}
 	return []zap.Field{zap.String("software", cmp.Or(shortened(e.software), "not given")), zap.Stringer("request", e.header.Key),
-		zap.Int16("version", e.header.Version), zap.String("served", served), zap.String("cure", cure)}
+		zap.Int16("version", e.header.Version), zap.String("served", served), zap.String("fix", fix)}
 }

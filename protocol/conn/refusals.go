@@ -40,7 +40,7 @@ func (s *Server) refuse(ln *listener, peer net.Addr, client usage.Key, err error
 	if peer != nil {
 		fields = append(fields, zap.Stringer("peer", peer))
 	}
-	for _, f := range [][2]string{{"user", client.User}, {"clientId", client.ClientID}, {"partition", cause.Partition}, {"error", event.Error}} {
+	for _, f := range [][2]string{{"user", client.User}, {"client_id", client.ClientID}, {"partition", cause.Partition}, {"error", event.Error}} {
 		if f[1] != "" {
 			fields = append(fields, zap.String(f[0], f[1]))
 		}

@@ -63,7 +63,7 @@ func (s *Server) Fallbacks() []fallback.Fallback {
 	}
 	return []fallback.Fallback{{
 		Effect: "the kernel cannot encrypt, so records for TLS clients are copied", Error: (*err).Error(),
-		Cure: "Run `modprobe tls`, or remove gregor.ssl.kernel.enable, and restart",
+		Fix: "Run `modprobe tls`, or remove gregor.ssl.kernel.enable, and restart",
 	}}
 }
 

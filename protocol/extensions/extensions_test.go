@@ -182,7 +182,7 @@ var payloads = []payload{
 	pin(servicesTag, 1000085, Services{Peer: &PeerCheck{1, "u"}, Forbidden: true, Reports: []NodeReport{{1, true, true, true, nil, nil, true,
 		map[string]string{"k": "v"}, map[string]string{"L": "SSL"}, nil, map[string]int64{"L": 2}, []Override{{"a", "b", "c", "d", true}},
 		[]StalledWork{{"p", "e", "c", true}}, []Link{{3, true, "L", "h:1", true, "e", true, 4, new(ids.NodeID(5)), "u"}},
-		[]Duplicate{{6, []string{"h"}}}, []fallback.Fallback{{Effect: "f", Error: "e", Cure: "c"}},
+		[]Duplicate{{6, []string{"h"}}}, []fallback.Fallback{{Effect: "f", Error: "e", Fix: "c"}},
 		map[ids.NodeID]int64{2: 300}, &Members{[]ids.NodeID{7}, []ids.NodeID{8}, []ids.NodeID{9}},
 		[]fair.TableStats{{Table: "t", Entries: 1, Bytes: 2, Limit: 3, Refusals: 4, Creator: &fair.Owner{User: "u"}, LastRefused: &fair.Owner{Client: "c"}}},
 		&fair.Owner{Address: netip.IPv6Loopback()}, map[ids.NodeID]int64{3: 400}, &Probes{},

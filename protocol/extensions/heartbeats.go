@@ -194,8 +194,8 @@ func (i Impairment) Problem() string {
 	return fmt.Sprintf("it cannot connect to %s", ids.NameNodes("broker", i.CannotReach))
 }
 
-// Cure returns what an operator should do.
-func (i Impairment) Cure() string {
+// Fix returns what an operator should do.
+func (i Impairment) Fix() string {
 	if i.IsOnlySlow() {
 		return i.Slow.Part.Check() + ". It counts as slow until it has been fast for 30 to 120 s"
 	}

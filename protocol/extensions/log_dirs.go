@@ -77,7 +77,7 @@ type RemoteLog struct {
 	DeleteLagBytes    int64  `json:"deleteLagBytes"`
 	DeleteLagSegments int    `json:"deleteLagSegments"`
 	MissingOffsets    int64  `json:"missingOffsets"`  // offsets of the log that neither tier has; on the leader
-	Error             string `json:"error,omitempty"` // of the last attempt to copy, delete, read or clean, with its cure
+	Error             string `json:"error,omitempty"` // of the last attempt to copy, delete, read or clean, with its fix
 	// HiddenSegments counts the segments without a record whose offsets the log uses for other records; on the leader.
 	HiddenSegments int `json:"hiddenSegments,omitempty"`
 }

@@ -77,7 +77,7 @@ type RefusedClients struct {
 	Reason   string `json:"reason"`
 	Listener string `json:"listener"`
 	Problem  string `json:"problem"`
-	Cure     string `json:"cure"`
+	Fix      string `json:"cure"`
 	// IsHarmful is false if port scanners and health checks are the usual cause.
 	IsHarmful bool  `json:"harmful,omitempty"`
 	Count     int64 `json:"count"`
@@ -122,8 +122,8 @@ type Duplicate struct {
 	Hosts []string `json:"hosts,omitempty"`
 }
 
-// DuplicateCure names neither process, because the registered one may be the copy.
-const DuplicateCure = "Stop the process that should not have this id; a new node needs its own node.id and empty folders"
+// DuplicateFix names neither process, because the registered one may be the copy.
+const DuplicateFix = "Stop the process that should not have this id; a new node needs its own node.id and empty directories"
 
 func (d Duplicate) String() string {
 	text := fmt.Sprint("two processes use node.id ", d.Node)
@@ -150,7 +150,7 @@ type Override struct {
 type StalledWork struct {
 	Problem string `json:"problem"`
 	Error   string `json:"error"`
-	Cure    string `json:"cure"`
+	Fix     string `json:"cure"`
 	// NeedsCluster means that the work also fails while a broker, a leader or the quorum is missing.
 	NeedsCluster bool `json:"needsCluster,omitempty"`
 }

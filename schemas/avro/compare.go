@@ -94,7 +94,7 @@ func (c comparison) symbols(r, w *node) {
 	}
 	if missing != nil {
 		c.Add("MISSING_ENUM_SYMBOLS", c.Either(`keep the symbols, or give the enum a "default"`, `first register a version that gives the enum a "default"`),
-			"the enum %v lacks the symbols %v in %s", r, missing, c.Reader)
+			"the enum %v is missing the symbols %v in %s", r, missing, c.Reader)
 	}
 }
 

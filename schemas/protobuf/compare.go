@@ -83,7 +83,7 @@ func (c comparison) message(r, w *symbol) {
 					remaining[w.oneofName(same)] = true
 					c.field(field, same, r.file.label(field), w.file.label(same))
 				} else if r.file.label(field) == "required" {
-					c.Add("REQUIRED_FIELD_ADDED", c.Either("make the field optional", "keep the field"), "%s requires the field, and %s lacks it", c.Reader, c.Writer)
+					c.Add("REQUIRED_FIELD_ADDED", c.Either("make the field optional", "keep the field"), "%s requires the field, and %s does not have it", c.Reader, c.Writer)
 				}
 			})
 		}
@@ -94,7 +94,7 @@ func (c comparison) message(r, w *symbol) {
 				case inOneof(field) && remaining[w.oneofName(field)]:
 					c.Add("ONEOF_FIELD_REMOVED", c.Either("keep the field", "add the field outside of the oneof"), "the oneof %s has the field in %s, but not in %s", w.oneofName(field), c.Writer, c.Reader)
 				case w.file.label(field) == "required":
-					c.Add("REQUIRED_FIELD_REMOVED", c.Either("keep the field", "make the field optional"), "%s requires the field, and %s lacks it", c.Writer, c.Reader)
+					c.Add("REQUIRED_FIELD_REMOVED", c.Either("keep the field", "make the field optional"), "%s requires the field, and %s does not have it", c.Writer, c.Reader)
 				}
 			})
 		}

@@ -31,7 +31,7 @@ type model struct {
 	start   ids.Offset
 	records map[ids.Offset]*modelRecord
 	log     []Batch                     // with gaps, as after a compaction
-	writes  [][]deliverystate.Batch        // acknowledgements that are being stored
+	writes  [][]deliverystate.Batch     // acknowledgements that are being stored
 	stored  map[ids.Offset]storedRecord // the state that the coordinator has stored
 }
 

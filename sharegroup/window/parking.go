@@ -41,7 +41,7 @@ type parking struct {
 	reading
 	exceptions []exception
 	unread     deliverystate.Range // the part of a loaded checkpoint whose times must be read again; `mark` stays until then
-	clockMs    int64            // the system time minus the time of locks
+	clockMs    int64               // the system time minus the time of locks
 
 	unstored int  // records that were parked since the last checkpoint
 	partial  bool // the stored batches may lack finished records

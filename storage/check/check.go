@@ -64,11 +64,11 @@ type Totals struct {
 
 // ErrInUse is returned if a server uses the directory: its files would change during the
 // check.
-var ErrInUse = errors.New("the folder is in use: stop the server that uses it, or check a copy")
+var ErrInUse = errors.New("the directory is in use: stop the server that uses it, or check a copy")
 
 // ErrLockUnknown is returned if this user cannot open the lock file. A server of another user may then
 // be running.
-var ErrLockUnknown = errors.New("a server may be using the folder: ask as the user that owns it, or check a copy")
+var ErrLockUnknown = errors.New("a server may be using the directory: ask as the user that owns it, or check a copy")
 
 // maxFile is the size limit of a file that is read whole, in bytes.
 const maxFile = 1 << 30
@@ -177,7 +177,7 @@ func (c *checker) entry(dir string, e vfs.Entry, own *ownFiles) error {
 	}
 	switch {
 	case !ok:
-		c.find(full, -1, "a stray folder: its name is not that of a partition")
+		c.find(full, -1, "a stray directory: its name is not that of a partition")
 		return nil
 	case state == retired.DeleteSuffix:
 		return nil // the broker removes this directory, or recovers it for gregor topic undelete
@@ -201,7 +201,7 @@ func (c *checker) unusedDir(dir string, tp ids.TopicPartition, stray bool) error
 		tell(f)
 	}
 	if stray {
-		c.find(dir, -1, "it may have the last copy of records: 'gregor dump --records' prints them; delete the folder if the topic lacks none")
+		c.find(dir, -1, "it may have the last copy of records: 'gregor dump --records' prints them; delete the directory if the topic has them all")
 	}
 	return c.partition(dir, tp, checkpointEntries{stray: stray})
 }

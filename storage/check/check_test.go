@@ -265,7 +265,7 @@ var planted = []struct {
 	}, "/d/log-none-0/leader-epoch-checkpoint", 0, "do not grow", false},
 	{"a line of a checkpoint", func(d disk) { d.write(recoveryCp, []byte("0\n2\nlog-none 0 1\nlog-none 1\n")) }, recoveryCp, 17, "line 4", true},
 	{"a recovery point beyond the log", func(d disk) { d.write(recoveryCp, []byte("0\n1\nlog-none 0 99999\n")) }, recoveryCp, -1, "records are missing", false},
-	{"a partition that is not there", func(d disk) { d.write(recoveryCp, []byte("0\n1\nnobody 3 5\n")) }, recoveryCp, 4, "nobody-3 has an offset, but no folder here", false},
+	{"a partition that is not there", func(d disk) { d.write(recoveryCp, []byte("0\n1\nnobody 3 5\n")) }, recoveryCp, 4, "nobody-3 has an offset, but no directory here", false},
 	{"the cleaner's offset", func(d disk) { d.write("/d/cleaner-offset-checkpoint", []byte("0\n1\nlog-compacted 0 99999\n")) }, "/d/cleaner-offset-checkpoint", -1, "was cleaned up to", true},
 	{"two ids of a topic", func(d disk) {
 		d.write("/d/log-none-1/partition.metadata", []byte("version: 0\ntopic_id: 5L6g3nShT-eMCtK--X86sw"))
@@ -273,7 +273,7 @@ var planted = []struct {
 	{"two topics with an id", func(d disk) {
 		d.write("/d/log-open-0/partition.metadata", d.read("/d/log-none-0/partition.metadata"))
 	}, "/d/log-open-0/partition.metadata", 11, "is that of /d/log-none-0", false},
-	{"a folder that is no partition's", func(d disk) { d.must(d.MkdirAll("/d/lost+found")) }, "/d/lost+found", -1, "stray folder", false},
+	{"a directory that is no partition's", func(d disk) { d.must(d.MkdirAll("/d/lost+found")) }, "/d/lost+found", -1, "stray directory", false},
 	{"a file that nobody knows", func(d disk) { d.write("/d/core", nil) }, "/d/core", -1, "stray file", false},
 	{"one in a partition", func(d disk) { d.write("/d/log-none-0/notes.txt", nil) }, "/d/log-none-0/notes.txt", -1, "stray file", false},
 	{"no meta.properties", func(d disk) { d.must(d.Remove("/d/meta.properties")) }, "/d/meta.properties", -1, "not formatted", false},

@@ -75,7 +75,7 @@ func (c *checker) meta(dir string) {
 	name := dir + "/" + logdir.MetaFile
 	b, ok := c.read(name)
 	if !ok {
-		c.find(name, -1, "missing: the folder is not formatted, no server starts with it")
+		c.find(name, -1, "missing: the directory is not formatted, no server starts with it")
 		return
 	}
 	m, err := logdir.ParseMeta(b)
@@ -181,9 +181,9 @@ func (o *ownFiles) leftOver() {
 			switch {
 			case off == 0:
 			case name == logdir.RecoveryFile && o.clean && !o.renamed[tp]:
-				o.find(o.dir+"/"+name, at, "%s has an offset, but no folder here: its records before offset %d are missing, unless another disk has the folder", tp, off)
+				o.find(o.dir+"/"+name, at, "%s has an offset, but no directory here: its records before offset %d are missing, unless another disk has the directory", tp, off)
 			default:
-				o.repairable(o.dir+"/"+name, at, "%s has an offset, but no folder here: its records are missing, unless it was deleted or moved", tp)
+				o.repairable(o.dir+"/"+name, at, "%s has an offset, but no directory here: its records are missing, unless it was deleted or moved", tp)
 			}
 		}
 	}

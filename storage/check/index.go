@@ -33,7 +33,7 @@ func newCursor(p *partition, base ids.Offset, suffix string, width int, last boo
 		return c
 	}
 	if tail := len(b) % width; tail != 0 {
-		c.fault(len(b)-tail, true, "%d bytes are no whole entry of %d", tail, width)
+		c.fault(len(b)-tail, true, "%d bytes are not a whole entry of %d", tail, width)
 	}
 	c.b = b[:len(b)/width*width]
 	for i := 0; i < len(c.b); i += width {

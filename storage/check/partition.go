@@ -84,7 +84,7 @@ func (p *partition) file(e vfs.Entry) {
 	base, ok := offsetName(name)
 	switch ext := filepath.Ext(name); {
 	case e.IsDir:
-		p.find(full, -1, "a stray folder in that of a partition")
+		p.find(full, -1, "a stray directory in that of a partition")
 	case name == partlog.MetadataFile || name == epochs.FileName || e.Name == partlog.EpochsFlushFile:
 	case p.raft && name == privatefile.HighWatermark:
 		p.mark(full)

@@ -44,7 +44,7 @@ func (p *partition) quorumState(name string) {
 	case s.LeaderID == nil || s.LeaderEpoch == nil || s.VotedID == nil || *s.LeaderEpoch < 0 || *s.LeaderID < -1 || *s.VotedID < -1:
 		p.find(name, 0, "no leaderId, leaderEpoch and votedId that can be")
 	case *s.Version == 1 && (s.VotedDirectoryID == nil || badUUID(*s.VotedDirectoryID)):
-		p.find(name, 0, "votedDirectoryId is no id")
+		p.find(name, 0, "votedDirectoryId is not an id")
 	default:
 		e := ids.LeaderEpoch(*s.LeaderEpoch)
 		p.elected = &e

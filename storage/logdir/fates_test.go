@@ -53,7 +53,7 @@ func folderCases() []named[func(*node)] {
 		}
 	}
 	return []named[func(*node)]{
-		{"no folder", func(*node) {}},
+		{"no directory", func(*node) {}},
 		{"open, empty", func(n *node) { n.log(tp0, id1) }},
 		{"open, epoch 4", func(n *node) { written(n, 4) }},
 		{"open, epoch 5", func(n *node) { written(n, 5) }},

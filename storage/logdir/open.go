@@ -320,7 +320,7 @@ func (s *Set) list(d *Dir) error {
 		if ok && !e.IsDir && suffix == "" {
 			// The target of a link may be on a disk that is not mounted. The partition must not count as empty.
 			if _, err := d.fs.Stat(d.Path + "/" + e.Name); err != nil {
-				return fmt.Errorf("the folder of partition %s is a link whose target is missing: restore the target or remove the link: %w", tp, err)
+				return fmt.Errorf("the directory of partition %s is a link whose target is missing: restore the target or remove the link: %w", tp, err)
 			}
 		}
 		if !ok || !e.IsDir || tp.Topic == ids.MetadataTopic {

@@ -24,7 +24,7 @@ func TestWatermarksFollowThePartitions(t *testing.T) {
 		do   func()
 		want Offsets
 	}{
-		{"two logs and one without a folder", func() { write(c); write(b); n.log(a, id1) }, Offsets{b: 1, c: 1}},
+		{"two logs and one without a directory", func() { write(c); write(b); n.log(a, id1) }, Offsets{b: 1, c: 1}},
 		{"an append", func() { write(b) }, Offsets{b: 2, c: 1}},
 		{"a first append", func() { write(a) }, Offsets{a: 1, b: 2, c: 1}},
 		{"a deletion", func() { n.s.RemovePartition(b, deleted...) }, Offsets{a: 1, c: 1}},

@@ -49,7 +49,7 @@ func (r StrayReplica) Segments() (paths []string, err error) {
 	entries, err := r.Dir.fs.ReadDir(r.Path)
 	for _, e := range slices.Backward(entries) {
 		if e.IsDir {
-			return nil, fmt.Errorf("it contains the folder %s", e.Name)
+			return nil, fmt.Errorf("it contains the directory %s", e.Name)
 		}
 		isSegment := strings.HasSuffix(e.Name, ".log") || strings.HasSuffix(e.Name, ".log.swap")
 		if isSegment || r.Topic.IsZero() && !isAuxiliary(e.Name) {

@@ -126,9 +126,9 @@ func (g *Register) measureStraysIn(d *Dir, now int64) {
 	l.unmeasured, l.sum = l.unmeasured[done:], sum
 	l.mu.Unlock()
 	if done > 0 && done == len(queued) && sum.Folders > 0 && env.Warn != nil {
-		env.Warn(ids.TopicPartition{}, "a log directory has stray folders, which use space and are not served: "+
-			"if no records are missing in their topics, delete the folders that end in -stray; the broker may keep running",
-			fmt.Errorf("%s: folders: %d, bytes: %d", d.Path, sum.Folders, sum.Bytes))
+		env.Warn(ids.TopicPartition{}, "a log directory has stray directories, which use space and are not served: "+
+			"if no records are missing in their topics, delete the directories that end in -stray; the broker may keep running",
+			fmt.Errorf("%s: directories: %d, bytes: %d", d.Path, sum.Folders, sum.Bytes))
 	}
 }
 

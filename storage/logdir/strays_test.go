@@ -54,7 +54,7 @@ func TestStraysAreMeasuredUntilTheyAreDeleted(t *testing.T) {
 	measure(Strays{Folders: 2, Bytes: 123})
 	n.must(mem.RemoveAll(old))
 	measure(Strays{Folders: 1, Bytes: 23})
-	if want := []string{"/d: folders: 1, bytes: 100", "/d: folders: 2, bytes: 123"}; !slices.Equal(warnings, want) {
+	if want := []string{"/d: directories: 1, bytes: 100", "/d: directories: 2, bytes: 123"}; !slices.Equal(warnings, want) {
 		t.Errorf("warnings %q, want %q", warnings, want)
 	}
 }
@@ -75,7 +75,7 @@ func TestStraysWithoutRecordsAreNotCounted(t *testing.T) {
 		{"one byte before zeros", map[string]string{log: "x" + strings.Repeat("\x00", 3*strayChunk)}, true, true},
 		{"a segment that is marked as deleted", map[string]string{log + ".deleted": "x"}, true, true},
 		{"an unknown file", map[string]string{"notes": "x"}, true, true},
-		{"a folder", map[string]string{"saved/" + log: "x"}, true, true},
+		{"a directory", map[string]string{"saved/" + log: "x"}, true, true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			mem := vfs.NewMem()

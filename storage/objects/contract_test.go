@@ -11,9 +11,9 @@ import (
 
 func TestContract(t *testing.T) {
 	for name, store := range map[string]objects.Store{
-		"memory":           objectstest.NewFaulty(objectstest.NewMemory()),
-		"folder":           objects.Folder(vfs.OS, t.TempDir()),
-		"folder in memory": objects.Folder(vfs.NewMemWithClock(time.Now), "/a/b"),
+		"memory":              objectstest.NewFaulty(objectstest.NewMemory()),
+		"folder":              objects.Folder(vfs.OS, t.TempDir()),
+		"directory in memory": objects.Folder(vfs.NewMemWithClock(time.Now), "/a/b"),
 	} {
 		t.Run(name, func(t *testing.T) {
 			must(t, objectstest.Contract{Store: store, LargeBytes: 300_000, ManyKeys: 12}.Check(t.Context()))

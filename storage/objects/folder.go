@@ -33,6 +33,7 @@ type folder struct {
 	used atomic.Bool // an upload has found or created the root
 }
 
+// String must not change: data directories store it as the identity of their remote store.
 func (f *folder) String() string { return "folder " + f.root }
 
 func (f *folder) Close() {}
@@ -46,7 +47,7 @@ func (f *folder) fileOf(ctx context.Context, key string) (string, error) {
 	isLocal := fs.ValidPath(key) && !strings.Contains(key, "\x00") &&
 		(filepath.Separator == '/' || !strings.ContainsAny(key, `:\`))
 	if !isLocal || strings.HasSuffix(key, uploadSuffix) {
-		return "", fmt.Errorf("%w %q: in a folder it must be a relative path without empty parts that does not end with %s", ErrBadKey, key, uploadSuffix)
+		return "", fmt.Errorf("%w %q: in a directory it must be a relative path without empty parts that does not end with %s", ErrBadKey, key, uploadSuffix)
 	}
 	return filepath.Join(f.root, filepath.FromSlash(key)), ctx.Err()
 }
@@ -108,7 +109,7 @@ func (f *folder) createRoot() error {
 		return nil
 	}
 	if used { // the objects would be hidden when the mount returns
-		return fmt.Errorf("the folder %s has vanished: mount it again", f.root)
+		return fmt.Errorf("the directory %s has vanished: mount it again", f.root)
 	}
 	err := f.fs.MkdirAll(f.root)
 	for dir := f.root; err == nil && dir != existing; {

@@ -63,7 +63,7 @@ func parseLocation(raw string) (location, error) {
 
 func folderLocation(u *url.URL) (location, error) {
 	if u.Host != "" && u.Host != "localhost" || u.Path == "" || u.RawQuery != "" {
-		return location{}, errors.New("the URL of a folder needs three slashes, an absolute path and no parameters: write file:///path")
+		return location{}, errors.New("the URL of a directory needs three slashes, an absolute path and no parameters: write file:///path")
 	}
 	root := u.Path
 	if filepath.VolumeName(root[1:]) != "" { // file:///C:/path on Windows

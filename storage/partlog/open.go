@@ -24,7 +24,7 @@ var ErrPolicyNeeded = errors.New("the log has a gap, and its cleanup policy is u
 
 // ErrFolderRefused means that a partition's folder belongs to another topic, or that the disk refuses its name. No file
 // was changed, and the disk is healthy.
-var ErrFolderRefused = errors.New("the log cannot have its folder")
+var ErrFolderRefused = errors.New("the log cannot have its directory")
 
 // Open opens a partition's log. If its directory does not exist, the log is empty and
 // the first append creates it.

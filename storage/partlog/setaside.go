@@ -120,7 +120,7 @@ func (d *strayDir) copy(f io.ReaderAt, from, to int64, name string) error {
 // report warns of the directory, or removes it if no file could be put there.
 func (d *strayDir) report() {
 	if d.used {
-		d.l.warn("data that does not continue the log was set aside: if no other replica has these records, read them with 'gregor dump'; then delete the folder", errors.New(d.path))
+		d.l.warn("data that does not continue the log was set aside: if no other replica has these records, read them with 'gregor dump'; then delete the directory", errors.New(d.path))
 	} else if d.path != "" {
 		_ = deletion.Remove(d.l.dir.FS, d.path, deletion.NoRecords)
 	}

@@ -17,8 +17,8 @@ type settings struct {
 
 func (s *settings) text(key string) string { return strings.TrimSpace(s.values[key]) }
 
-func (s *settings) refuse(key, cure string) {
-	s.errs = append(s.errs, fmt.Sprintf("rsm.config.%s=%s: %s", key, s.text(key), cure))
+func (s *settings) refuse(key, fix string) {
+	s.errs = append(s.errs, fmt.Sprintf("rsm.config.%s=%s: %s", key, s.text(key), fix))
 }
 
 func (s *settings) boolean(key string) bool {

@@ -30,7 +30,7 @@ func openApache(o Options, store *countedStore) (layout, error) {
 		return nil, errors.New("gregor.remote.storage.url does not work with LocalTieredStorage: remove the URL or remote.log.storage.manager.class.name")
 	case store.Store != nil:
 	case dir == "":
-		return nil, errors.New("LocalTieredStorage has no folder: set rsm.config.dir")
+		return nil, errors.New("LocalTieredStorage has no directory: set rsm.config.dir")
 	default:
 		var err error
 		store.Store, err = objects.Open(objects.Options{FS: o.FS, Observe: o.Observe, Plugin: map[string]string{

@@ -100,7 +100,7 @@ func (c *countedStore) checkStored(ctx context.Context, key string, sent int64) 
 		err = fmt.Errorf("%s: the store has kept %d of the %d bytes that it has confirmed", key, size, sent)
 	}
 	if errors.Is(err, objects.ErrNotFound) {
-		err = fmt.Errorf("%s: the store lacks the object that it has confirmed", key)
+		err = fmt.Errorf("%s: the store is missing the object that it has confirmed", key)
 	}
 	return err
 }

@@ -10,7 +10,7 @@ import (
 
 // ErrBusy means that an operation was refused because a file is open, for example in a virus scanner. The disk is
 // healthy, and the operation can be repeated. Only Windows and its shared folders have this rule.
-var ErrBusy = errors.New("the file, or one in the folder, is open in some program")
+var ErrBusy = errors.New("the file, or one in the directory, is open in some program")
 
 // Unavailable reports whether an operation can be repeated later, because it has lacked a descriptor or met ErrBusy.
 func Unavailable(err error) bool { return RanOut(err) || errors.Is(err, ErrBusy) }

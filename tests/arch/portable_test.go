@@ -20,7 +20,7 @@ var slashNames = map[string]string{
 	"tools/cli/offline/init.go":        "the names of tools/setup",
 	"tools/console/console.go":         "URLs",
 	"tools/cli/offline/init_report.go": "the names of tools/setup",
-	"tools/setup":                      "names below a cluster's folder, which Plan.path converts",
+	"tools/setup":                      "names below a cluster's directory, which Plan.path converts",
 	"tools/transfer/archive":           "keys of objects",
 }
 

@@ -56,8 +56,8 @@ func TestPurePackagesHaveNoClockNoGoroutineNoIO(t *testing.T) {
 		seen++
 		for _, imp := range s.file.Imports {
 			path, _ := strconv.Unquote(imp.Path.Value)
-			if cure, bad := forbidden[path]; bad {
-				t.Errorf("%s is pure but imports %q: %s", s.path, path, cure)
+			if fix, bad := forbidden[path]; bad {
+				t.Errorf("%s is pure but imports %q: %s", s.path, path, fix)
 			}
 		}
 		ast.Inspect(s.file, func(n ast.Node) bool {

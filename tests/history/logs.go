@@ -81,7 +81,7 @@ func (c *checker) checkTombstones(l Log) {
 	}
 	for key, r := range kept {
 		if last := c.at[c.last[key]]; last.Tombstone && last.Offset > r.Offset && last.Offset < c.end && key != 0 {
-			c.add("undeleted-key", "replica %d lacks the tombstone %v at offset %d, and stores record %v of the same key at offset %d", l.Replica, last.Value, last.Offset, r.Value, r.Offset)
+			c.add("undeleted-key", "replica %d is missing the tombstone %v at offset %d, and stores record %v of the same key at offset %d", l.Replica, last.Value, last.Offset, r.Value, r.Offset)
 		}
 	}
 }

@@ -112,11 +112,11 @@ func TestBackupStoresTheGapOfALogThatOutrunsIt(t *testing.T) {
 			}
 		})
 		time.Sleep(time.Second)
-		c.run("backup t --execute", 1, `incomplete.*t-0: the backup lacks the`)
+		c.run("backup t --execute", 1, `incomplete.*t-0: the backup is missing the`)
 		stop()
 		running.Wait()
-		c.run("restore t --as u --execute", 1, `restored.*t-0: the backup lacks the`)
-		c.run("backup list", 0, `Run 1: t-0: the backup lacks the`)
+		c.run("restore t --as u --execute", 1, `restored.*t-0: the backup is missing the`)
+		c.run("backup list", 0, `Run 1: t-0: the backup is missing the`)
 		c.run("backup status", 1, `no complete run`)
 	})
 }
@@ -322,11 +322,11 @@ func TestBackupCarriesForwardTheOffsetsThatItCannotRead(t *testing.T) {
 		c.run("backup --execute", 0, ``)
 		c.Stop(int(coordinator))
 		c.first = int(running) - 1
-		c.run("backup --execute --wait 1s --no-secrets", 1, `lacks the present offsets`)
+		c.run("backup --execute --wait 1s --no-secrets", 1, `is missing the present offsets`)
 		later()
 		c.run("backup prune --keep 0s --execute", 0, `Run 1-\S+ is kept: it is the last complete one`)
-		c.run("backup status -o prometheus", 0, `gregor_backup_incomplete_runs\{place="folder [^"]+"\} 1\n`)
-		c.run("backup status --max-age 1s", 1, `what the later runs lack`)
+		c.run("backup status -o prometheus", 0, `gregor_backup_incomplete_runs\{place="directory [^"]+"\} 1\n`)
+		c.run("backup status --max-age 1s", 1, `what the later runs are missing`)
 		fresh := startBackedUp(t, c.folder, rig.Options{})
 		fresh.run("restore --execute", 1, `restored.*This is run 2-`)
 		fresh.wantCommitted("g", 1)
@@ -460,6 +460,6 @@ func TestRestoreBeforeTheFirstRunNamesPurgedRecords(t *testing.T) {
 		c.commit("app", 1) // its result of a is later than the time, and so is cut off
 		c.deleteBefore(1)
 		c.run("backup --execute", 0, ``)
-		c.run("restore t --as u --execute --until "+until, 1, `restored.*t-0 lacks the offsets 0-0`)
+		c.run("restore t --as u --execute --until "+until, 1, `restored.*t-0 is missing the offsets 0-0`)
 	})
 }

@@ -294,7 +294,7 @@ func (m *backupModel) backUp(rnd *rand.Rand) {
 	ctx, cancel := context.WithTimeout(m.Ctx, limit)
 	defer cancel()
 	out, err := m.try(ctx, "backup --execute --no-secrets")
-	if err != nil && ctx.Err() == nil && !strings.Contains(err.Error(), "the backup lacks") || strings.Contains(out, "damaged") ||
+	if err != nil && ctx.Err() == nil && !strings.Contains(err.Error(), "the backup is missing") || strings.Contains(out, "damaged") ||
 		strings.Contains(out, "no longer has the records") {
 		m.T.Errorf("backup: %s", out)
 	}

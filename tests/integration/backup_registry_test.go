@@ -121,10 +121,10 @@ func TestBackupSavesARegistryThatShowsNoTopic(t *testing.T) {
 			POST /subjects/gone/versions {"schema":«"float"»} → 200 …"id":6…`)
 		old.run("backup --execute", 0, `_schemas +1 +2 `)
 		h.setIntercept(func(*http.Request) int { return http.StatusUnauthorized })
-		old.run("backup --execute", 1, `lacks some present schemas: .*login`)
+		old.run("backup --execute", 1, `is missing some present schemas: .*login`)
 		old.run("backup verify --deep --run 3", 0, ``)
 		second := startRegistries(t, rig.Options{})
-		(&backedUp{Rig: second.Rig, folder: old.folder}).run("restore --execute", 1, `_schemas .*restored.*lacks some present schemas`)
+		(&backedUp{Rig: second.Rig, folder: old.folder}).run("restore --execute", 1, `_schemas .*restored.*is missing some present schemas`)
 		second.expect(`
 			GET /schemas/ids/5?subject=gone → 200 …bytes…
 			GET /subjects/gone/versions/latest → 200 …"id":6…`)

@@ -48,7 +48,7 @@ func TestDeadBrokerIsReplacedOnlyAfterItsTime(t *testing.T) {
 		c.Kill(3)
 		c.awaitLine("Fencing a broker")
 		c.set(enable, "true")
-		c.awaitLine(`Balancing pauses.*t-\d lacks its replica on broker 3`)
+		c.awaitLine(`Balancing pauses.*t-\d is missing its replica on broker 3`)
 		if c.awaitMetric("gregor_balancer_paused"); strings.Contains(c.LogText(), "Moving a partition") {
 			t.Error("the empty broker is filled while a replica is missing")
 		}
@@ -79,7 +79,7 @@ func TestRacksAndLeadersAreRepaired(t *testing.T) {
 	})
 }
 
-// The replicas on the full disk fall behind, which must not pause their cure.
+// The replicas on the full disk fall behind, which must not pause their fix.
 func TestFullDiskIsRelieved(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
 		c := startBalanced(t, rig.Options{Nodes: 3, Controllers: 1, Properties: map[string]string{"replica.lag.time.max.ms": "1000"}})
@@ -131,7 +131,7 @@ func TestMovesOfAnOperatorPauseTheBalancer(t *testing.T) {
 	})
 }
 
-func TestControllerThatCannotReachTheBrokersNamesTheCure(t *testing.T) {
+func TestControllerThatCannotReachTheBrokersNamesTheFix(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
 		c := startBalanced(t, rig.Options{Nodes: 1, Controllers: 1, TLS: true})
 		c.set(enable, "true")

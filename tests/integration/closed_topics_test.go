@@ -129,14 +129,14 @@ func TestClosedTopicAnswersRetriesAndSaysWhy(t *testing.T) {
 		for sequence := range int32(7) {
 			client.want("the open topic", nil, idempotentBatch(t, sequence, "a"))
 		}
-		for source, cure := range map[string]string{"there": "gregor mirror promote", extensions.FromBackup: "gregor restore"} {
+		for source, fix := range map[string]string{"there": "gregor mirror promote", extensions.FromBackup: "gregor restore"} {
 			closeWith(c, "t", source)
 			client.want("retries", nil, idempotentBatch(t, 0, "a"), idempotentBatch(t, 6, "a"))
 			client.want("other records", kerr.PolicyViolation, idempotentBatch(t, 6, "b"), idempotentBatch(t, 9, "b"))
 			next := idempotentBatch(t, 7, "a")
 			client.send(next)
 			answer := client.receive(next).(*kmsg.ProduceResponse).Topics[0].Partitions[0]
-			if answer.ErrorCode != kerr.PolicyViolation.Code || answer.ErrorMessage == nil || !strings.Contains(*answer.ErrorMessage, cure) {
+			if answer.ErrorCode != kerr.PolicyViolation.Code || answer.ErrorMessage == nil || !strings.Contains(*answer.ErrorMessage, fix) {
 				t.Errorf("with the source %s: %+v", source, answer)
 			}
 		}
@@ -484,13 +484,13 @@ func TestClosedTopicIsCompacted(t *testing.T) {
 func TestProduceNamesAClosedTopicOnce(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
 		c := rig.Start(t, withTopicT())
-		for source, cure := range map[string]string{"there": "gregor mirror promote", extensions.FromBackup: "gregor restore"} {
+		for source, fix := range map[string]string{"there": "gregor mirror promote", extensions.FromBackup: "gregor restore"} {
 			closeWith(c, "t", source)
 			for _, acks := range []string{"all", "0"} {
 				cmd := produce.Command()
 				cmd.SetIn(strings.NewReader("a\nb\nc\n"))
 				out, err := c.CommandAt(1, cmd, "t", "--acks", acks)
-				if err == nil || !strings.Contains(err.Error(), cure) || strings.Contains(out+err.Error(), "line") {
+				if err == nil || !strings.Contains(err.Error(), fix) || strings.Contains(out+err.Error(), "line") {
 					t.Errorf("with the source %s and acks=%s: %s%v", source, acks, out, err)
 				}
 			}

@@ -79,7 +79,7 @@ func TestDoctorNamesUnsentAuditEntries(t *testing.T) {
 		p.Edit(101, key+"="+wrongValue(key, 1, linesOfNode(p, 101)[key]))
 		p.Start()
 		p.AwaitOutput("later", cli.TopicCommand, "create", "later")
-		awaitFindings(p, `controller 101: the audit topic lacks.*SASL_AUTHENTICATION_FAILED.*\[work-stalled]`)
+		awaitFindings(p, `controller 101: the audit topic is missing.*SASL_AUTHENTICATION_FAILED.*\[work-stalled]`)
 	})
 }
 

@@ -31,9 +31,9 @@ var wrongLines = map[string]wrongLine{
 	"process.roles": {values: []string{"broker", "controller", "broker,controller"}, cause: "(controller|broker) role|at least one broker advertised listener"},
 	"node.id": {values: []string{`\d$ => 3`}, cause: "DUPLICATE_BROKER_REGISTRATION",
 		// The quorum does not list a second process with its leader's id, so doctor can name only the address.
-		ofCluster: "has only 2 voters, and lacks", firstStartDiffers: true},
+		ofCluster: "has only 2 voters, and is missing", firstStartDiffers: true},
 	"log.dirs": wrongLine{values: []string{"date"}, firstStartDiffers: true}.
-		harmless("first.*wrong", "a new node may use any folder"),
+		harmless("first.*wrong", "a new node may use any directory"),
 	"gregor.format.cluster.id": {values: []string{"5L6g3nShT-eMCtK--X86sw"}, cause: "cluster id|not formatted", firstStartDiffers: true},
 	"gregor.format.scram": wrongLine{values: []string{"name=admin => name=root"}, ofCluster: "rejects the user",
 		firstStartDiffers: true}.
@@ -79,7 +79,7 @@ var wrongLines = map[string]wrongLine{
 	"listener.name.controller.scram-sha-512.sasl.jaas.config": wrongScramModule,
 
 	"authorizer.class.name": {values: []string{"kafka.security.authorizer.AclAuthorizer"}},
-	"super.users":           {values: []string{"User:admin", "User:node", "; => ,"}, cause: "lacks the permission CLUSTER_ACTION|may not describe", firstStartDiffers: true},
+	"super.users":           {values: []string{"User:admin", "User:node", "; => ,"}, cause: "is missing the permission CLUSTER_ACTION|may not describe", firstStartDiffers: true},
 
 	"gregor.audit.log.file": wrongLine{values: []string{"log/audit.log", "logs"}}.
 		harmless("wrong1", "the entries still reach a file and the topic"),

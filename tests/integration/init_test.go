@@ -116,7 +116,7 @@ func TestInitializedFounderWaitsForTheOtherControllers(t *testing.T) {
 			t.Fatal("the replaced founder has formatted its disk without an answer of the others")
 		}
 		p.Start()
-		p.Programs[101].AwaitOutput(`"foundsQuorum": false`)
+		p.Programs[101].AwaitOutput(`"founds_quorum": false`)
 		p.AwaitHealthy()
 		p.AwaitOutput("^first\n$", consume.Command, "orders")
 	})

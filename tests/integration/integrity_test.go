@@ -349,7 +349,7 @@ var decisionLines = [][2]string{
 	{"A damaged segment was replaced", "copied a damaged segment"},
 	{"A damaged batch cannot be replaced", "no copy of a batch"},
 	{"because segment files were removed", "found a hole"},
-	{"because the folder of a partition was removed", "found no folder"},
+	{"because the directory of a partition was removed", "found no directory"},
 	{"Missing records were copied", "filled a hole"},
 	{"Records are missing and cannot be copied", "no copy for a hole"},
 	{"Records are lost", "accepted the loss"},

@@ -320,7 +320,7 @@ func TestMirrorFailsOverAndSavesTheOldSitesOwnRecords(t *testing.T) {
 		standby.run("topic describe new", 1, "")
 
 		old.mirror("demote --source other --execute", 1, `same +keep.*t +replace +possible +partition 0 has other records.*--save-to`)
-		old.mirror("demote --source other", 1, `stay open, because the source lacks them: new\.`)
+		old.mirror("demote --source other", 1, `stay open, because the source does not have them: new\.`)
 		old.run("config set topic t gregor.deletion.protection=true", 0, "")
 		old.Await(func() error {
 			return old.checkMirror("demote --source other --save-to x", 1, `t must be replaced, but is protected`)

@@ -167,7 +167,7 @@ func TestDeadLetterTopicMustHaveThePrefix(t *testing.T) {
 		}
 		r.configure("other", "errors.deadletterqueue.group.enable", "true")
 		r.acknowledge(r.next(), reject)
-		r.b.AwaitOutput("records could not be written to the dead-letter topic", `"topic": "t", "partition": 0, "firstOffset": 0, "lastOffset": 0`)
+		r.b.AwaitOutput("records could not be written to the dead-letter topic", `"topic": "t", "partition": 0, "first_offset": 0, "last_offset": 0`)
 		r.finished(1)
 		ends, err := kadm.NewClient(r.b.Client).ListEndOffsets(t.Context(), "other")
 		if err != nil || slices.ContainsFunc(ends.Offsets().Sorted(), func(o kadm.Offset) bool { return o.At != 0 }) {

@@ -198,7 +198,7 @@ func TestRefusedDeadLettersHoldNoOthersBack(t *testing.T) {
 		if keys != "abc" {
 			t.Errorf("the letters have the keys %q", keys)
 		}
-		r.b.AwaitOutput("ERROR", `"firstOffset": 1, "lastOffset": 1`, "max.message.bytes", `"firstOffset": 3, "lastOffset": 3`)
+		r.b.AwaitOutput("ERROR", `"first_offset": 1, "last_offset": 1`, "max.message.bytes", `"first_offset": 3, "last_offset": 3`)
 		r.awaitLetterCounts(3, 2, 0)
 	})
 }

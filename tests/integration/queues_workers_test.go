@@ -187,7 +187,7 @@ func TestQueueLongClaimIsExplained(t *testing.T) {
 		binary.BigEndian.PutUint32(frame, uint32(len(frame)-4))
 		_, err = nc.Write(frame)
 		c.Must(err)
-		c.Until("the cure in the log", func() bool { return strings.Contains(c.LogText(), "write ranges") })
+		c.Until("the fix in the log", func() bool { return strings.Contains(c.LogText(), "write ranges") })
 	})
 }
 

@@ -90,7 +90,7 @@ func TestQuorumCommandsRemoveAndAddTheLeader(t *testing.T) {
 			remove, add := fmt.Sprint("remove ", leader), fmt.Sprint("add ", leader)
 			c.expect(remove+" --dry-run", "would be without a vote\nthen the quorum has 2 of 2 voters", 2, 3, 4)
 			c.expect(remove, "is now without a vote\nthe quorum has 2 of 2 voters, and stops", a, b)
-			c.expect(remove, "is no voter", a, b)
+			c.expect(remove, "is not a voter", a, b)
 			c.expect(add+" --dry-run", "would be a voter at "+c.Addresses(int(leader)).Controller, a, b)
 			c.expect(add, "is now a voter at …3 of 3 voters, and survives the loss of 1 more", 2, 3, 4)
 			c.expect(add, "is a voter already", 2, 3, 4)

@@ -86,7 +86,7 @@ func TestUpgradeToKafka44(t *testing.T) {
 		expectCode("share.version 2", nil, b.setFeature("share.version", 2, up))
 		b.registerController(7)
 		expectCode("unregister at 4.3-IV0", kerr.UnsupportedVersion, b.unregisterController(7))
-		expectCode("4.4-IV2 with a controller that lacks it", kerr.InvalidUpdateVersion, b.setFeature(feature, 33, up))
+		expectCode("4.4-IV2 with a controller that is missing it", kerr.InvalidUpdateVersion, b.setFeature(feature, 33, up))
 		for _, step := range []struct {
 			level int16
 			kind  int8

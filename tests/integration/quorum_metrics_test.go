@@ -44,7 +44,7 @@ func TestMetricsOfAQuorum(t *testing.T) {
 				page := rig.GetPage(t, rig.HTTPAddress(t, s)+"/metrics")
 				for _, w := range want {
 					if !strings.Contains(page, w+"\n") {
-						lacks += fmt.Sprintf("%d lacks %s\n", s.ID(), w)
+						lacks += fmt.Sprintf("%d is missing %s\n", s.ID(), w)
 					}
 				}
 			}

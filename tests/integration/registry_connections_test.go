@@ -91,9 +91,9 @@ func TestReaderOfATopicSeesItDecoded(t *testing.T) {
 		c.runAs("writer", produce.Command(), "orders --schema orders-value", `{"sum":{"c":{"n":7}}}`, "1 record written")
 		c.runAs("reader", consume.Command(), "orders --decode", "", regexp.QuoteMeta(`{"sum":{"c":{"n":7}}}`))
 
-		c.runAs("reader", cli.SchemaCommand(), "get cents --version 2", "", "error: .*User:reader lacks")
-		c.runAs("reader", cli.SchemaCommand(), "get money", "", "error: .*User:reader lacks")
-		c.runAs("reader", cli.SchemaCommand(), "register orders-key -", orderKey, "error: .*User:reader lacks the permission WRITE")
+		c.runAs("reader", cli.SchemaCommand(), "get cents --version 2", "", "error: .*User:reader is missing")
+		c.runAs("reader", cli.SchemaCommand(), "get money", "", "error: .*User:reader is missing")
+		c.runAs("reader", cli.SchemaCommand(), "register orders-key -", orderKey, "error: .*User:reader is missing the permission WRITE")
 		c.runAs("writer", cli.SchemaCommand(), "register orders-key -", orderKey, "id 5")
 		c.runAs("reader", cli.DoctorCommand(), "", "", "no permission: .*schema registry.*No problem found in what was checked")
 		c.runAs("admin", cli.DoctorCommand(), "", "", "^Nothing is wrong")
@@ -153,9 +153,9 @@ func TestDoctorFindsWhyBrokersCannotWriteSchemas(t *testing.T) {
 		_, err := c.Admin.CreateACLs(c.Ctx, kadm.NewACLs().ResourcePatternType(kadm.ACLPatternLiteral).Topics(ids.SchemasTopic).Allow("User:*").Operations(kadm.OpRead))
 		c.Must(err)
 		c.Until("broker 2 may not write", func() bool {
-			return strings.Contains(c.as("admin", "secret").ask(2, `PUT /config {"compatibility":"NONE"}`), "lacks an ACL")
+			return strings.Contains(c.as("admin", "secret").ask(2, `PUT /config {"compatibility":"NONE"}`), "is missing an ACL")
 		})
-		c.runAs("admin", cli.DoctorCommand(), "", "", `registry of broker 2(, 3)?: it refuses changes: the brokers' own user lacks an ACL.*\[registry-cannot-write\].*error: `)
+		c.runAs("admin", cli.DoctorCommand(), "", "", `registry of broker 2(, 3)?: it refuses changes: the brokers' own user is missing an ACL.*\[registry-cannot-write\].*error: `)
 	})
 }
 

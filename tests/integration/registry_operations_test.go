@@ -168,7 +168,7 @@ func TestRegistryLogsMissingACLs(t *testing.T) {
 		other := acls().Topics(ids.SchemasTopic).Allow("User:backup").AllowHosts("*").Operations(kadm.OpRead)
 		create(other)
 		logs("cannot read _schemas")
-		c.fails(cli.SchemaCommand(), "list", "the brokers' own user lacks an ACL")
+		c.fails(cli.SchemaCommand(), "list", "the brokers' own user is missing an ACL")
 		_, err := c.Admin.DeleteACLs(c.Ctx, other)
 		c.Must(err)
 		logs("can read _schemas again")

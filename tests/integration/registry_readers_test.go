@@ -70,12 +70,12 @@ func TestReaderOfATopicReadsTheSubjectsOfItsRecords(t *testing.T) {
 func TestMapBeforeNestedMessagesIsWarnedOf(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
 		c := securedRegistries(t, rig.Options{})
-		const cure = ".*declare maps after nested messages"
+		const fix = ".*declare maps after nested messages"
 		c.runAs("admin", cli.SchemaCommand(), "register flat -", `syntax="proto3"; message A { map<bool, bool> m=1; } message B {}`, "^flat: registered")
 		c.runAs("admin", cli.SchemaCommand(), "register of-python - --type protobuf", compileProto(t, mapFirst).descriptor("shop.proto"), "^of-python: registered")
 		c.runAs("admin", cli.SchemaCommand(), "verify", "", "^2 versions parsed")
-		c.runAs("admin", cli.SchemaCommand(), "register first -", mapFirst, "warning: the message Order declares a map before"+cure+".*first: registered")
-		c.runAs("admin", cli.SchemaCommand(), "verify", "", "warning: first, version 1: the message Order"+cure)
+		c.runAs("admin", cli.SchemaCommand(), "register first -", mapFirst, "warning: the message Order declares a map before"+fix+".*first: registered")
+		c.runAs("admin", cli.SchemaCommand(), "verify", "", "warning: first, version 1: the message Order"+fix)
 		c.runAs("admin", cli.SchemaCommand(), "register last -", `syntax="proto3"; message A { message B {} map<bool, bool> m=1; }`, "^last: registered")
 		c.runAs("admin", cli.SchemaCommand(), "verify", "", "warning: last, version 1: .*does not keep their order")
 	})

@@ -320,7 +320,7 @@ func TestRegistryAfterARestore(t *testing.T) {
 		last := c.register(1, "t-value", "later")
 		for range 2 {
 			next := startBackedUp(t, old.folder, rig.Options{SchemaRegistry: true})
-			next.run("restore t", 0, "lacks the schemas")
+			next.run("restore t", 0, "is missing the schemas")
 			next.run("restore --execute", 0, "skips")
 			next.run("restore --execute", 0, "")
 			c = registries{Rig: next.Rig}

@@ -407,10 +407,10 @@ func (m *removals) expectReport() {
 	m.expectFewWarnings()
 	m.compare(15*time.Second, false)
 	missing := `broker 2: [^\n]* of t-0\.[^\n]*'gregor check'[^\n]*\[records-missing\]`
-	remoteGap := `broker 2: [^\n]*partition \(t-0\)[^\n]*move the partition's folder[^\n]*gregor check --store[^\n]*\[remote-gap\]`
+	remoteGap := `broker 2: [^\n]*partition \(t-0\)[^\n]*move the partition's directory[^\n]*gregor check --store[^\n]*\[remote-gap\]`
 	m.Must(matchOutput(&m.Rig, 1, "doctor", missing+"|"+remoteGap))
 
-	m.note("the operator moves the folder away")
+	m.note("the operator moves the directory away")
 	m.stop(m.victim)
 	m.Must(m.WithFiles(cluster.Disk{Node: m.victim}, func(fsys vfs.FS, dir string) error {
 		if _, err := fsys.Stat(dir + "/t-0"); err != nil { // only one disk has it

@@ -196,7 +196,7 @@ func TestACLGroupsNeedAllNodes(t *testing.T) {
 			}
 		}
 		for _, claim := range []string{"", "gruops"} {
-			if err := other.Start(groupsClaim + "=" + claim); err == nil || !strings.Contains(other.Output(), "lacks a feature") {
+			if err := other.Start(groupsClaim + "=" + claim); err == nil || !strings.Contains(other.Output(), "is missing a feature") {
 				t.Fatalf("a broker with the claim %q: %v", claim, err)
 			}
 		}
@@ -219,7 +219,7 @@ func TestACLGroupsThatAreOlderThanTheClaim(t *testing.T) {
 		rig.Stop(t, c.controller)
 		rig.Must(t, c.controller.Start(groupsClaim+"=groups"))
 		rig.Stop(t, c.broker)
-		if err := c.broker.Start(); err == nil || !strings.Contains(c.broker.Output(), "lacks a feature") {
+		if err := c.broker.Start(); err == nil || !strings.Contains(c.broker.Output(), "is missing a feature") {
 			t.Errorf("a broker without the claim: %v", err)
 		}
 	})

@@ -45,8 +45,8 @@ func TestPlainWithTheStoredUsers(t *testing.T) {
 		want(setup.BrokerPort, "first", false)
 		want(setup.ControllerPort, "first", false) // it has TLS, PLAIN and SCRAM, but not the option
 
-		setPassword(kadm.ScramSha256, "of a mechanism that the listener lacks")
-		want(setup.ClientPort, "of a mechanism that the listener lacks", false)
+		setPassword(kadm.ScramSha256, "of a mechanism that the listener is missing")
+		want(setup.ClientPort, "of a mechanism that the listener is missing", false)
 		setPassword(kadm.ScramSha512, "second")
 		want(setup.ClientPort, "first", false)
 		want(setup.ClientPort, "second", true)

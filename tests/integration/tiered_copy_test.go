@@ -363,7 +363,7 @@ func TestCopyThatAnotherBrokerDeletesIsAFailure(t *testing.T) {
 		c.store.Set()
 		c.awaitOffset("t", localStart, segmentRecords)
 		if !strings.Contains(c.LogText(), "another broker has deleted the copy") || strings.Contains(c.LogText(), "check the store") {
-			t.Error("the deleted copy was not reported with its cause and cure")
+			t.Error("the deleted copy was not reported with its cause and fix")
 		}
 		if len(c.objects("t")) != 3 {
 			t.Error("the store must have only the second copy")

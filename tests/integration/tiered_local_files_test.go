@@ -134,7 +134,7 @@ func TestRefillHidesTheTransactionThatItFindsOpen(t *testing.T) {
 	})
 }
 
-// The reference has this cure.
+// The reference has this fix.
 func TestCopyIsFoundAfterItsSegmentAndTheEpochsWereRemoved(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
 		c := startTiered(t, 1)

@@ -61,7 +61,7 @@ func (c *timedCluster) expectSearches(when string) {
 			listed, err := c.Admin.ListOffsetsAfterMilli(c.Ctx, c.timeOf(record).UnixMilli(), "t")
 			found, ok := listed.Lookup("t", 0)
 			if err == nil && !ok {
-				err = errors.New("the answer lacks the partition")
+				err = errors.New("the answer is missing the partition")
 			}
 			got = found.Offset
 			return errors.Join(err, listed.Error())

@@ -206,7 +206,7 @@ func TestUndeleteNeverFromAShorterReplica(t *testing.T) {
 		c.Restart(1)
 		c.run("delete waits loses raced", "")
 		c.refused("undelete waits --execute", "broker 2 does not answer.*--accept-loss")
-		c.run("undelete loses --execute --accept-loss", "partition 0 may lack records")
+		c.run("undelete loses --execute --accept-loss", "partition 0 may be missing records")
 		c.expect("loses", "0a 1!")
 		c.Restart(2)
 		c.run("undelete waits --execute", `0 +2 +0 +2 `)

@@ -62,7 +62,7 @@ func emptyFirstSegment(c *rig.Rig) {
 		entries, err := fsys.ReadDir(dir)
 		i := slices.IndexFunc(entries, func(e vfs.Entry) bool { return strings.HasPrefix(e.Name, "t-0") })
 		if i < 0 {
-			return errors.Join(err, errors.New("t-0 has no folder"))
+			return errors.Join(err, errors.New("t-0 has no directory"))
 		}
 		for _, name := range []string{segment.FileName(0, segment.LogSuffix), partlog.SegmentListFile} {
 			f, openErr := fsys.OpenFile(dir+"/"+entries[i].Name+"/"+name, os.O_RDWR)

@@ -17,7 +17,7 @@ import (
 	"github.com/gregorbroker/gregor/tests/rig/testseed"
 )
 
-var logMiB = flag.Int64("log-mib", 256, "MiB of payload in the folders that change hands")
+var logMiB = flag.Int64("log-mib", 256, "MiB of payload in the directories that change hands")
 
 // logs runs gregor and Apache Kafka on the same folder. Each must serve, check, dump
 // and clean what the other wrote.

@@ -47,7 +47,7 @@ var (
 	only    = flag.String("run", "", "run the cases whose name matches this regular expression")
 	except  = flag.String("skip", "", "leave out the cases whose name matches this regular expression")
 	binary  = flag.String("binary", "", "gregor's binary (default bin/gregor)")
-	record  = flag.Bool("record", false, "only write what Apache Kafka makes into testdata: its answers (tests/twin, tests/twin/wire) a folder (storage/check), what it assigns (groupcoord/assignor); -run chooses answers, cluster, guests, logins, tokens, delegation, streams, folder or assignors")
+	record  = flag.Bool("record", false, "only write what Apache Kafka makes into testdata: its answers (tests/twin, tests/twin/wire) a directory (storage/check), what it assigns (groupcoord/assignor); -run chooses answers, cluster, guests, logins, tokens, delegation, streams, directory or assignors")
 	keys    = flag.String("keys", "", "with -record: replace only the answers to requests whose name matches this regular expression")
 	seeds   = flag.Int("seeds", 1, "runs of each program under gregor chaos")
 	count   = flag.Int("records", 100_000, "records of each client round trip")

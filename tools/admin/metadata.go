@@ -135,7 +135,7 @@ func (ts Topics) CheckLeader(tp ids.TopicPartition) error {
 	return nil
 }
 
-// noLeaderError is kerr.LeaderNotAvailable with the cure.
+// noLeaderError is kerr.LeaderNotAvailable with the fix.
 type noLeaderError struct{ replicas []int32 }
 
 func (e noLeaderError) Unwrap() error { return kerr.LeaderNotAvailable }

@@ -88,7 +88,7 @@ func awaitChange(ctx context.Context, cl *kgo.Client, name string, before int16)
 	asking.Wait()
 }
 
-// TopicError returns the error of a topic from FindTopics, with its cure.
+// TopicError returns the error of a topic from FindTopics, with its fix.
 func TopicError(t kmsg.MetadataResponseTopic) error {
 	switch err := kerr.ErrorForCode(t.ErrorCode); {
 	case err == nil:
@@ -120,7 +120,7 @@ func TypedTopicError(ctx context.Context, cl *kgo.Client, t kmsg.MetadataRespons
 	return TopicError(t)
 }
 
-// Leaderless returns one line, with the cure, about the partitions of a topic that have no leader, or "" if there are
+// Leaderless returns one line, with the fix, about the partitions of a topic that have no leader, or "" if there are
 // none. It looks at the wanted partitions; nil means all.
 func Leaderless(t kmsg.MetadataResponseTopic, wanted []int32) string {
 	var partitions, brokers []int32

@@ -26,7 +26,7 @@ func Load(paths []string) (*spec.File, error) {
 			return nil, errors.New(human.Text(err.Error()))
 		}
 		if len(found) == 0 {
-			return nil, fmt.Errorf("%s has no *.yaml or *.yml files: name another folder", human.Text(path))
+			return nil, fmt.Errorf("%s has no *.yaml or *.yml files: name another directory", human.Text(path))
 		}
 		sources = append(sources, found...)
 	}

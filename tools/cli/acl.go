@@ -170,14 +170,14 @@ var topicCharacters = lazyregexp.New(`^[a-zA-Z0-9._-]+$`)
 
 // misleadingResourceName returns a warning if the name in an entry looks like a list or a pattern, or if no topic can have it.
 func misleadingResourceName(e *kmsg.CreateACLsRequestCreation) string {
-	const cure = "repeat the flag for several names, and use --prefixed without * for their beginning"
+	const fix = "repeat the flag for several names, and use --prefixed without * for their beginning"
 	name := e.ResourceName
 	switch {
 	case name == "*" && e.ResourcePatternType == kmsg.ACLResourcePatternTypeLiteral:
 	case e.ResourceType == kmsg.ACLResourceTypeTopic && !topicCharacters.MatchString(name):
-		return fmt.Sprintf("%s matches no topic: %s", name, cure)
+		return fmt.Sprintf("%s matches no topic: %s", name, fix)
 	case strings.ContainsAny(name, ",*") && e.ResourceType != kmsg.ACLResourceTypeUser: // the name of a certificate has commas
-		return fmt.Sprintf("%s matches only these very characters: %s", name, cure)
+		return fmt.Sprintf("%s matches only these very characters: %s", name, fix)
 	}
 	return ""
 }

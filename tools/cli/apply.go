@@ -29,7 +29,7 @@ const parseMemoryBytes = 700 << 20
 const applyHelp = `Compares the cluster with YAML files of topics, queues, users, ACLs and quotas, and prints the plan.
 With --execute it makes the changes. It never deletes a topic or a queue. docs/guide/apply.md describes the file.
 
-A folder stands for its *.yaml and *.yml files, also in subfolders, except for hidden ones. A file has at most
+A directory stands for its *.yaml and *.yml files, also in subdirectories, except for hidden ones. A file has at most
 16 MiB and 1.5 million values, counted by its commas, colons, brackets and list dashes. With its aliases expanded,
 it has at most 64 MiB and 50 levels. Top-level keys with x- may hold anchors.
 
@@ -68,7 +68,7 @@ type applyFlags struct {
 func ApplyCommand() *cobra.Command {
 	var f applyFlags
 	cmd := &cobra.Command{
-		Use: "apply FILE|FOLDER...", Short: "Apply a file of topics, queues, users, ACLs and quotas", Long: applyHelp,
+		Use: "apply FILE|DIR...", Short: "Apply a file of topics, queues, users, ACLs and quotas", Long: applyHelp,
 		Args: command.Named("name the file: gregor apply cluster.yaml"),
 		Example: `  gregor apply cluster.yaml -b broker:9092
   gregor apply cluster.yaml --execute
@@ -147,7 +147,7 @@ func (f *applyFlags) run(cmd *cobra.Command, paths []string) error {
 	defer r.Client.Close()
 	p, err := r.Plan(cmd.Context(), file)
 	if err != nil && r.DryRun {
-		return errors.New(WithCures(cmd.Context(), "export", err)) // a plan needs only the rights to read
+		return errors.New(WithFixes(cmd.Context(), "export", err)) // a plan needs only the rights to read
 	}
 	if err != nil {
 		return err // without the brokers' addresses, because editors expect FILE:LINE first

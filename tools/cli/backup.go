@@ -26,7 +26,7 @@ type backupFlags struct {
 func BackupCommand() *cobra.Command {
 	var f backupFlags
 	cmd := &cobra.Command{
-		Use: "backup [TOPIC...] --to FOLDER|URL", Short: "Back up a running cluster to a directory or an object store",
+		Use: "backup [TOPIC...] --to DIR|URL", Short: "Back up a running cluster to a directory or an object store",
 		Long: `Prints what it would copy, and copies it if --execute is given: topics with their settings, users,
 ACLs, quotas, the offsets and settings of groups and queues, and the committed records of the named
 topics, or of all. A later run copies only new records, also after an interruption. A run only adds
@@ -52,7 +52,7 @@ hosted registry with their ids, versions and compatibility levels, but not their
 	}
 	f.Register(cmd)
 	fl := cmd.Flags()
-	fl.StringVar(&f.to, "to", "", "`folder` of the backup, or a URL such as s3://bucket/prefix; the brokers need no access to it")
+	fl.StringVar(&f.to, "to", "", "`directory` of the backup, or a URL such as s3://bucket/prefix; the brokers need no access to it")
 	fl.DurationVar(&f.job.Wait, "wait", transfer.DefaultWait, "how long to wait for a leader, a coordinator or the end of a transaction")
 	fl.BoolVar(&f.job.NoSecrets, "no-secrets", false, "leave out the users' SCRAM credentials")
 	fl.StringVar(&f.RegistryURL, "registry", "", "`URL` of a schema registry whose schemas are saved if the cluster shows no topic _schemas (default: schema.registry.url of the client's properties)")
@@ -67,7 +67,7 @@ hosted registry with their ids, versions and compatibility levels, but not their
 func (f *backupFlags) start(cmd *cobra.Command, names []string, execute bool) error {
 	switch {
 	case f.to == "":
-		return human.Usage("name the place of the backup: --to FOLDER, or --to s3://bucket/prefix")
+		return human.Usage("name the place of the backup: --to DIR, or --to s3://bucket/prefix")
 	case f.job.Wait < 0:
 		return human.Usage("--wait must not be negative")
 	}

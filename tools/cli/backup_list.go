@@ -20,7 +20,7 @@ const shownBackupNotes = 20
 
 func (f *backupFlags) listCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "list [TOPIC...] --from FOLDER|URL", Short: "List backup runs",
+		Use: "list [TOPIC...] --from DIR|URL", Short: "List backup runs",
 		Long: `Lists the runs, the oldest first, with the records of the named topics, or of all. GAPS counts what
 a run could not save. LOSSES counts the topics whose records have vanished from the cluster since
 the run before it, and not by their usual retention.`,

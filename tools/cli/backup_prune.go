@@ -26,7 +26,7 @@ type PrunedBackup struct {
 func (f *backupFlags) pruneCommand() *cobra.Command {
 	var keep time.Duration
 	cmd := &cobra.Command{
-		Use: "prune --from FOLDER|URL --keep AGE", Short: "Delete old backup runs",
+		Use: "prune --from DIR|URL --keep AGE", Short: "Delete old backup runs",
 		Long: `Prints what it would remove, and removes it if --execute is given: the runs that are older than
 --keep, the records that no other run needs, and what killed runs have left. It keeps the last run
 before that limit, so that a restore can go back to any time since. It also keeps the last complete

@@ -21,7 +21,7 @@ const defaultMaxBackupAge = 26 * time.Hour
 func (f *backupFlags) statusCommand() *cobra.Command {
 	var maxAge time.Duration
 	cmd := &cobra.Command{
-		Use: "status [TOPIC...] --from FOLDER|URL", Short: "Show the age of a backup's last complete run, for monitoring",
+		Use: "status [TOPIC...] --from DIR|URL", Short: "Show the age of a backup's last complete run, for monitoring",
 		Long: `Shows the last run without gaps. If runs name their topics, its time is that of the topic which was
 saved longest ago, among the named ones or all. The exit code is 1 if there is no such run, or if
 it is older than --max-age. -o prometheus prints metrics for node_exporter's text files or a Pushgateway.`,

@@ -15,7 +15,7 @@ import (
 // addSubcommand gives a subcommand the flag --from. With --to its name is that of a topic, so it also accepts the flags of
 // gregor backup, without showing them.
 func (f *backupFlags) addSubcommand(parent, sub *cobra.Command) {
-	sub.Flags().String("from", "", "`folder` or URL that gregor backup has written")
+	sub.Flags().String("from", "", "`directory` or URL that gregor backup has written")
 	hide := func(flag *pflag.Flag) {
 		if sub.Flags().Lookup(flag.Name) == nil {
 			hidden := *flag
@@ -53,7 +53,7 @@ func (f *backupFlags) addSubcommand(parent, sub *cobra.Command) {
 func withBackupRuns(cmd *cobra.Command, do func(ctx context.Context, store *archive.Store, runs []string) error) error {
 	from, _ := cmd.Flags().GetString("from")
 	if from == "" {
-		return human.Usage("name the backup: --from FOLDER, or --from s3://bucket/prefix")
+		return human.Usage("name the backup: --from DIR, or --from s3://bucket/prefix")
 	}
 	store, err := archive.Open(from, os.Getenv)
 	if err != nil {

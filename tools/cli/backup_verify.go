@@ -16,7 +16,7 @@ import (
 func (f *backupFlags) verifyCommand() *cobra.Command {
 	var run string
 	cmd := &cobra.Command{
-		Use: "verify [TOPIC...] --from FOLDER|URL", Short: "Verify the integrity of a backup run, without a cluster",
+		Use: "verify [TOPIC...] --from DIR|URL", Short: "Verify the integrity of a backup run, without a cluster",
 		Long: `Reads every batch of the named topics, or of all, and checks its checksum and its offsets. The exit
 code is 1 if an object is missing or damaged, or if the run has gaps.`,
 		Example: "  gregor backup verify --from /mnt/backup/kafka\n  gregor backup verify orders --from s3://bucket/prefix --run 12",

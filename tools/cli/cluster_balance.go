@@ -28,7 +28,7 @@ and even out replicas, leaders and the disks of each broker. With --execute, run
 them. A broker that is down keeps its replicas, and gets none.
 
 Replicas move between the disks of a broker if one is over 80 % full, or if their
-use differs by more than 10 % of their size. Folders on one file system count as
+use differs by more than 10 % of their size. Directories on one file system count as
 one disk. A broker's own replica.alter.log.dirs.io.max.bytes.per.second overrides
 --throttle for these moves.` + obstaclesHelp,
 		Example: `  gregor cluster balance -b broker:9092

@@ -23,7 +23,7 @@ func newClusterElectCommand(o *Options) *cobra.Command {
 lead. With --execute, make it the leader where it is in sync. That moves and loses no record.
 
 With --unclean, give the partitions without a leader one of their running replicas, although
-it is not in sync. The records that it lacks are lost, also when the other brokers return.
+it is not in sync. The records that it does not have are lost, also when the other brokers return.
 
 The exit code is 1 if an election is impossible. The others are held nevertheless.`,
 		Example: `  gregor cluster elect-leaders --execute -b broker:9092
@@ -57,7 +57,7 @@ func electLeaders(ctx context.Context, cmd *cobra.Command, o *Options, cl *kgo.C
 		return plan, how.Obstacles(plan)
 	}
 	if how.Unclean {
-		fmt.Fprintln(cmd.ErrOrStderr(), "gregor: warning: an unclean election loses the records that the new leader lacks, also acknowledged ones; "+
+		fmt.Fprintln(cmd.ErrOrStderr(), "gregor: warning: an unclean election loses the records that the new leader is missing, also acknowledged ones; "+
 			"if a broker that was in sync can return, start it instead")
 	}
 	if command.DryRun(cmd) {

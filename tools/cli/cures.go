@@ -10,25 +10,25 @@ import (
 	"github.com/gregorbroker/gregor/internal/lazyregexp"
 )
 
-// WithCures returns the text of an error of a command such as "group delete". It replaces the general descriptions of
-// error codes by the cause and the cure, and keeps the codes. It works on the text, because one error may join many,
+// WithFixes returns the text of an error of a command such as "group delete". It replaces the general descriptions of
+// error codes by the cause and the fix, and keeps the codes. It works on the text, because one error may join many,
 // and because kgo does not export most of its errors.
-func WithCures(ctx context.Context, command string, err error) string {
+func WithFixes(ctx context.Context, command string, err error) string {
 	p := permissionsOf(command)
 	var pairs []string
 	for _, c := range []struct {
 		code *kerr.Error
 		text string
 	}{
-		{kerr.TopicAuthorizationFailed, grantCure(p.topic, "topic", "--topic TOPIC")},
-		{kerr.GroupAuthorizationFailed, grantCure(p.group, "group", "--group GROUP")},
-		{kerr.TransactionalIDAuthorizationFailed, grantCure(p.transactionalID, "transactional id", "--transactional-id ID")},
-		{kerr.ClusterAuthorizationFailed, grantCure(p.cluster, "cluster", "--cluster")},
+		{kerr.TopicAuthorizationFailed, grantFix(p.topic, "topic", "--topic TOPIC")},
+		{kerr.GroupAuthorizationFailed, grantFix(p.group, "group", "--group GROUP")},
+		{kerr.TransactionalIDAuthorizationFailed, grantFix(p.transactionalID, "transactional id", "--transactional-id ID")},
+		{kerr.ClusterAuthorizationFailed, grantFix(p.cluster, "cluster", "--cluster")},
 		{kerr.LeaderNotAvailable, "the partition has no leader; 'gregor doctor' names the brokers to start"},
 		{kerr.CoordinatorNotAvailable, "its coordinator is down or does not exist yet; try again, or run 'gregor doctor'"},
 	} {
-		cured := c.code.Message + ": " + c.text
-		pairs = append(pairs, c.code.Error()+" Authorization failed.", cured, c.code.Error(), cured) // CreateTopics adds these words
+		fixed := c.code.Message + ": " + c.text
+		pairs = append(pairs, c.code.Error()+" Authorization failed.", fixed, c.code.Error(), fixed) // CreateTopics adds these words
 	}
 	return PlainWords(ctx, withListHints(strings.NewReplacer(pairs...).Replace(err.Error())))
 }
@@ -56,7 +56,7 @@ var (
 	noAnswer       = lazyregexp.New(`(?m)(^|: )context (canceled|deadline exceeded)$`)
 )
 
-// PlainWords replaces the errors of the client library in a text by the cause and the cure. ctx is the context of the
+// PlainWords replaces the errors of the client library in a text by the cause and the fix. ctx is the context of the
 // command, which ends at a signal.
 func PlainWords(ctx context.Context, text string) string {
 	text = unknownBroker.ReplaceAllString(text, "${1}the broker does not exist, or is down ('gregor cluster brokers' shows them)")

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-func TestWithCures(t *testing.T) {
+func TestWithFixes(t *testing.T) {
 	for _, c := range []struct {
 		command string
 		err     error
@@ -24,7 +24,7 @@ func TestWithCures(t *testing.T) {
 		{"user create", kerr.ClusterAuthorizationFailed, "CLUSTER_AUTHORIZATION_FAILED: the user needs ALTER on the cluster " +
 			"(a DENY wins, and 'gregor acl who --cluster' shows it); " +
 			"an administrator grants that with 'gregor acl allow User:NAME alter --cluster'"},
-		{"quota list", kerr.TopicAuthorizationFailed, "TOPIC_AUTHORIZATION_FAILED: the user lacks a permission on the topic; 'gregor acl list --topic TOPIC' shows its ACLs"},
+		{"quota list", kerr.TopicAuthorizationFailed, "TOPIC_AUTHORIZATION_FAILED: the user is missing a permission on the topic; 'gregor acl list --topic TOPIC' shows its ACLs"},
 		{"consume", errors.Join(fmt.Errorf("t-0: %v", kerr.LeaderNotAvailable), fmt.Errorf("t-1: %w", context.Canceled)),
 			"t-0: LEADER_NOT_AVAILABLE: the partition has no leader; 'gregor doctor' names the brokers to start\nt-1: a node did not answer in time; 'gregor doctor' names it"},
 		{"logdir list", errors.New("broker 3: read tcp [::1]:5->[::1]:9092: i/o timeout"),
@@ -39,7 +39,7 @@ func TestWithCures(t *testing.T) {
 			"share group q: " + kerr.GroupIDNotFound.Error() + " ('gregor share list' shows the share groups)"},
 		{"cluster drain", errors.New("t: unknown broker 7"), "t: unknown broker 7"},
 	} {
-		if got := WithCures(t.Context(), c.command, c.err); got != c.want {
+		if got := WithFixes(t.Context(), c.command, c.err); got != c.want {
 			t.Errorf("got  %s\nwant %s", got, c.want)
 		}
 	}

@@ -9,7 +9,7 @@
 //	embedded                        runs a command with the connection of the console or of a test
 //	confirm                         names the cluster, and asks before a change
 //	show                            prints results as a table or as JSON
-//	cures, permissions              add the fix to an error, such as the missing ACL
+//	fixes, permissions              add the fix to an error, such as the missing ACL
 //	complete, repeated_flags        shell completion, and flags that may be given several times
 //	internal_topics, leaderless     warnings about topics
 //	moves_*                         the flags and the output of the commands that move replicas

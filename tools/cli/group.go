@@ -52,7 +52,7 @@ follow, each with its reason, its duration and the members that it waited for. O
 gregor has this history, and it is empty after the group's coordinator has moved.
 
 For a streams group it shows why the group is not ready, and its tasks instead of partitions.
-"N behind" counts the changelog offsets that a member's state lacked at its last report.
+"N behind" counts the changelog offsets that a member's state was missing at its last report.
 Of more than 30 tasks it shows those that do not run, that move, and that lag most.`,
 		Example: `  gregor group describe payments -b broker:9092
   gregor group describe payments -b broker:9092 -o json | jq .lag`,

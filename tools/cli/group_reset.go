@@ -36,7 +36,7 @@ repeat a --shift only for the partitions that have failed.
 
 In a streams group, no topics stand for the source topics. --delete-internal-topics also deletes the
 changelogs and repartition topics, unless a partition has an error. The application then starts
-without state, if its local state folders are deleted too.`,
+without state, if its local state directories are deleted too.`,
 		Example: `  gregor group reset payments --to earliest -b broker:9092
   gregor group reset payments --to 2026-01-31T12:00:00Z --execute
   gregor group reset payments orders --partition 3 --shift 1 --execute

@@ -18,7 +18,7 @@ const maxStreamsRows = 30
 // printStreams writes the tables of a streams group.
 func printStreams(r *group.Report, t io.Writer, all bool) {
 	for _, p := range r.Streams.Problems {
-		fmt.Fprintf(t, "\nNot ready: %s. %s.\n", human.Text(p.Problem), human.Text(p.Cure))
+		fmt.Fprintf(t, "\nNot ready: %s. %s.\n", human.Text(p.Problem), human.Text(p.Fix))
 	}
 	printStreamsRows(t, "SUBTOPOLOGY\tTASKS\tSTORES\tINPUTS", r.Streams.Subtopologies, all, nil, func(s group.Subtopology) string {
 		return fmt.Sprintf("%s\t%d\t%d\t%s", textCell(s.ID), s.Tasks, len(s.Changelogs), textCell(group.ShortList(s.Inputs, ", ")))

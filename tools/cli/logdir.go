@@ -31,7 +31,7 @@ func newLogDirListCommand(o *Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "list", Short: "List log directories with their sizes, free space and state", Args: command.NoArgs,
 		Long: `Lists the log directories of the brokers. SIZE is the sum of their replicas; FREE and TOTAL
-are those of the file system. A line below the table names each directory with stray folders.
+are those of the file system. A line below the table names each directory with stray directories.
 The exit code is 1 if a directory has failed, or if a broker is down.`,
 		Example: `  gregor logdir list -b broker:9092
   gregor logdir list --broker 1 --topic orders --replicas`,
@@ -70,7 +70,7 @@ func printLogDirs(t io.Writer, dirs []logdir.Dir) {
 	for _, d := range dirs {
 		if s := d.Strays; s != nil && s.Folders > 0 {
 			fmt.Fprintf(t, "broker %d: %s also has %s in %s; delete %s if no records are missing\n", d.Broker, human.Text(d.Path),
-				human.Bytes(s.Bytes), human.Count(s.Folders, "stray folder", "stray folders"), human.Text(d.Path+"/*-stray"))
+				human.Bytes(s.Bytes), human.Count(s.Folders, "stray directory", "stray directories"), human.Text(d.Path+"/*-stray"))
 		}
 	}
 }

@@ -17,9 +17,9 @@ var mirrorTopicGauges = []struct {
 	name, help string
 	value      func(mirror.TopicStatus) float64
 }{
-	{"gregor_mirror_lag_records", "Offsets that the source has and the copy lacks.",
+	{"gregor_mirror_lag_records", "Offsets that the source has and the copy does not.",
 		func(t mirror.TopicStatus) float64 { return float64(t.LagRecords) }},
-	{"gregor_mirror_lag_seconds", "Time since the source had nothing that the copy lacks. It is missing during the first copy.",
+	{"gregor_mirror_lag_seconds", "Time since the source had nothing that the copy does not have. It is missing during the first copy.",
 		func(t mirror.TopicStatus) float64 { return t.LagSeconds }},
 	{"gregor_mirror_stopped_partitions", "Partitions that are not copied until the operator acts.",
 		func(t mirror.TopicStatus) float64 { return float64(t.StoppedPartitions) }},

@@ -17,7 +17,7 @@ func (f *mirrorFlags) statusCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "status [TOPIC...]", Short: "Show replication lag and errors for each mirrored topic",
 		Long: `Asks the destination for the mirror's last report, which is up to 5 s old. LAG counts offsets. BEHIND is the
-time since the source had nothing that the copy lacks, and OFFSETS the age of the offsets of groups and
+time since the source had nothing that the copy does not have, and OFFSETS the age of the offsets of groups and
 queues. The exit code is 1 if a state is other than copying, moved or orphaned, or if there is no copy.
   copying         the copy follows its source
   moved           you have promoted the topic
@@ -91,7 +91,7 @@ func mirrorProblemsOf(list []mirror.TopicStatus) *mirrorNotes {
 func checkMirrorStatus(list []mirror.TopicStatus, names []string) error {
 	for _, name := range names {
 		if !slices.ContainsFunc(list, func(t mirror.TopicStatus) bool { return t.Topic == name }) {
-			return fmt.Errorf("%q is no closed copy", name)
+			return fmt.Errorf("%q is not a closed copy", name)
 		}
 	}
 	if len(list) == 0 {

@@ -123,7 +123,7 @@ as an empty copy. The same fixes a copy that has stopped. A topic that has moved
 	}
 	f.registerSource(cmd)
 	f.registerReplicas(cmd)
-	cmd.Flags().StringVar(&saveTo, "save-to", "", "`folder` or URL of a backup, for the topics that are deleted")
+	cmd.Flags().StringVar(&saveTo, "save-to", "", "`directory` or URL of a backup, for the topics that are deleted")
 	command.Previews(cmd, "make the topics read-only, and replace those that differ")
 	return cmd
 }

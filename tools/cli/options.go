@@ -48,7 +48,7 @@ func (o *Options) Register(cmd *cobra.Command) {
 	f := cmd.PersistentFlags()
 	f.StringSliceVarP(&o.Brokers, "bootstrap-server", "b", nil, "bootstrap `brokers`: host:port, comma separated (default "+DefaultBroker+")")
 	f.StringVar(&o.Config, "command-config", "", "`file` of a Java or librdkafka client with security.protocol, ssl.* and sasl.* properties, and bootstrap.servers")
-	f.StringVarP(&o.Profile, "profile", "p", defaultProfile(), "`name` of a cluster: its command-config is gregor/NAME.properties in your configuration folder, ~/.config on Linux (default $GREGOR_PROFILE)")
+	f.StringVarP(&o.Profile, "profile", "p", defaultProfile(), "`name` of a cluster: its command-config is gregor/NAME.properties in your configuration directory, ~/.config on Linux (default $GREGOR_PROFILE)")
 	f.StringVarP(&o.Output, "output", "o", "text", "text or json")
 }
 
@@ -71,7 +71,7 @@ func CompleteFlags(cmd *cobra.Command) {
 func (o *Options) JSON() bool { return o.Output == "json" }
 
 // Open checks the flags and returns a client. The first call connects to the cluster, so that a wrong address or
-// password is an error at once, with its cure. It also looks for the active controller: without one, the client fails
+// password is an error at once, with its fix. It also looks for the active controller: without one, the client fails
 // where it would wait for it. A signal ends these waits.
 func (o *Options) Open(more ...kgo.Opt) (*kgo.Client, error) {
 	if c, ok := o.given(); ok {

@@ -88,10 +88,10 @@ func permissionsOf(command string) permissions {
 	return needs[parent]
 }
 
-// grantCure says how to grant operations on a resource. The flag selects the resource in gregor acl.
-func grantCure(operations, resource, flag string) string {
+// grantFix says how to grant operations on a resource. The flag selects the resource in gregor acl.
+func grantFix(operations, resource, flag string) string {
 	if operations == "" {
-		return fmt.Sprintf("the user lacks a permission on the %s; 'gregor acl list %s' shows its ACLs", resource, flag)
+		return fmt.Sprintf("the user is missing a permission on the %s; 'gregor acl list %s' shows its ACLs", resource, flag)
 	}
 	return fmt.Sprintf("the user needs %s on the %s (a DENY wins, and 'gregor acl who %s' shows it); "+
 		"an administrator grants that with 'gregor acl allow User:NAME %s %s'",

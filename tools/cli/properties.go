@@ -129,7 +129,7 @@ func parseAddresses(list string) (addresses []string, _ error) {
 			host, port, err = strings.Trim(address, "[]"), "9092", nil
 		}
 		if n, bad := strconv.ParseUint(port, 10, 16); err != nil || bad != nil || n == 0 || address == "" || !hostName.MatchString(host) {
-			return nil, fmt.Errorf("%q is no address: write host:port, with commas between several", given[strings.LastIndex(given, "@")+1:]) // a password may precede @
+			return nil, fmt.Errorf("%q is not an address: write host:port, with commas between several", given[strings.LastIndex(given, "@")+1:]) // a password may precede @
 		}
 		addresses = append(addresses, net.JoinHostPort(host, port))
 	}

@@ -11,10 +11,10 @@ func TestParseAddresses(t *testing.T) {
 		"a:1, SASL_SSL://b:2/ ,":  "a:1 b:2",
 		`"a:1,b"`:                 "a:1 b:9092",
 		"[::1]:1,::1,[::1]":       "[::1]:1 [::1]:9092 [::1]:9092",
-		"a:1 b:2":                 `"a:1 b:2" is no address`,
-		"a:1 # production":        `"a:1 # production" is no address`,
-		"a:65536":                 `"a:65536" is no address`,
-		"kafka://ann:secret@a:92": `"a:92" is no address`,
+		"a:1 b:2":                 `"a:1 b:2" is not an address`,
+		"a:1 # production":        `"a:1 # production" is not an address`,
+		"a:65536":                 `"a:65536" is not an address`,
+		"kafka://ann:secret@a:92": `"a:92" is not an address`,
 		" , ":                     "the list is empty",
 	} {
 		addresses, err := parseAddresses(list)

@@ -27,7 +27,7 @@ the vote, the new disk replaces it. The command can be repeated.`,
 }
 
 func newQuorumRemoveCommand() *cobra.Command {
-	return withVoterChange(quorum.Remove, "is no voter", &cobra.Command{
+	return withVoterChange(quorum.Remove, "is not a voter", &cobra.Command{
 		Use: "remove CONTROLLER", Short: "Remove a controller from the voters",
 		Long: `The controller may run, lead, or be dead. The command refuses if the other voters
 would have no running majority, and it can be repeated. Stop a controller with

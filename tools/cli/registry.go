@@ -78,7 +78,7 @@ func parseURLs(r *dial.Registry, list string) error {
 		}
 		u, err := url.Parse(strings.TrimSuffix(given, "/"))
 		if err != nil || u.Hostname() == "" || u.Scheme != "http" && u.Scheme != "https" || u.RawQuery+u.Fragment != "" || strings.Contains(u.Path, "@") {
-			return human.Usage("the address of the schema registry is no URL: write http://host:port or https://host:port") // it may have a password
+			return human.Usage("the address of the schema registry is not a URL: write http://host:port or https://host:port") // it may have a password
 		}
 		if password, _ := u.User.Password(); u.User != nil {
 			r.Authorization, u.User = dial.BasicAuthorization(u.User.Username()+":"+password), nil

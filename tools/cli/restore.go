@@ -38,7 +38,7 @@ With --store, it restores tiered topics from their object store instead.
 
 --until takes the last run before a time, and later records up to the first with a later timestamp.
 --offsets-only shows and restores only the offsets and settings of groups and queues.
-A queue also gets its dead-letter topic and the notes of redrive, if the cluster lacks them.
+A queue also gets its dead-letter topic and the notes of redrive, if the cluster does not have them.
 With --replace, a group or a queue that is newer than the run begins at the topic's start.
 'gregor share redrive' sends a letter again if the restored topic ends between the failed job and
 its redriven copy. After --until, leave out newer letters with 'redrive --since'.
@@ -71,7 +71,7 @@ be left out instead.`
 func RestoreCommand() *cobra.Command {
 	var f restoreFlags
 	cmd := &cobra.Command{
-		Use: "restore [TOPIC...] --from FOLDER|URL | --store URL|FILE", Short: "Restore from a backup or from tiered storage",
+		Use: "restore [TOPIC...] --from DIR|URL | --store URL|FILE", Short: "Restore from a backup or from tiered storage",
 		Long: restoreHelp,
 		Example: `  gregor restore --from /mnt/backup/kafka --execute
   gregor restore orders --from s3://bucket/prefix --run 12 --as orders-monday --execute
@@ -93,14 +93,14 @@ func RestoreCommand() *cobra.Command {
 	fl.BoolVar(&f.ofStore.SameStore, "same-store", false, "restore although the brokers have another name for the store, such as another mount point")
 	fl.StringVar(&f.ofStore.History, "history", "", "`older` or newer: the log to restore where the store has two of a partition")
 	fl.BoolVar(&f.deep, "deep", false, "verify every batch, and not only the sizes of the objects")
-	fl.StringVar(&f.from, "from", "", "`folder` or URL that gregor backup has written")
+	fl.StringVar(&f.from, "from", "", "`directory` or URL that gregor backup has written")
 	fl.StringVar(&f.ofBackup.Run, "run", "", "`number` or name of the backup's run (default: the newest that has the named topics)")
 	fl.StringVar(&f.ofBackup.As, "as", "", "another `name` for one topic of a backup; groups get no offsets in it")
 	fl.BoolVar(&f.ofBackup.NoGroups, "no-groups", false, "leave out the backup's offsets and settings of groups and queues")
 	fl.BoolVar(&f.ofBackup.SkipDamaged, "skip-damaged", false, "leave out the records of the backup's damaged objects; the exit code is then 1")
 	fl.StringVar(&f.untilText, "until", "", "restore the backup's records before a `time` like 2026-01-31T13:59:00Z (UTC if it has no zone), or a duration like 2h before now")
 	fl.BoolVar(&f.ofBackup.Replace, "replace", false, "delete the named topics first, which then wait for their undeletion; with --offsets-only, replace the offsets that groups have. Queues get their saved settings")
-	fl.BoolVar(&f.ofBackup.OffsetsOnly, "offsets-only", false, "show the backup's offsets of groups and queues, and give them those that they lack")
+	fl.BoolVar(&f.ofBackup.OffsetsOnly, "offsets-only", false, "show the backup's offsets of groups and queues, and give them those that they do not have")
 	fl.StringArrayVar(&f.ofBackup.Groups, "group", nil, "`name` of a group or a queue for --offsets-only; may be given several times (default: all)")
 	fl.BoolVar(&f.ofBackup.Force, "force", false, "restore a backup although the brokers' disks seem too small")
 	return cmd
@@ -135,7 +135,7 @@ func (f *restoreFlags) check(cmd *cobra.Command, names []string) (map[string]str
 	}
 	switch misplaced := slices.IndexFunc(itsFlags, cmd.Flags().Changed); {
 	case (f.store == "") == (f.from == ""):
-		return nil, human.Usage("either name the backup with --from FOLDER|URL, or name the store of tiered topics with --store URL|FILE")
+		return nil, human.Usage("either name the backup with --from DIR|URL, or name the store of tiered topics with --store URL|FILE")
 	case misplaced >= 0:
 		return nil, human.Usage("--%s works only with %s", itsFlags[misplaced], other)
 	case cmd.Flags().Changed("as") && (f.ofBackup.As == "" || len(names) != 1):

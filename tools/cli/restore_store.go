@@ -75,7 +75,7 @@ func (f *restoreFlags) printWarnings(w io.Writer, list []*rebuild.Topic) {
 		}
 		for _, p := range t.Partitions {
 			if n := len(p.OpenTransactions); n > 0 {
-				fmt.Fprintf(w, "%s-%d: the store lacks the end of %s, from offset %d on. These count as aborted.\n",
+				fmt.Fprintf(w, "%s-%d: the store is missing the end of %s, from offset %d on. These count as aborted.\n",
 					human.Text(t.Topic), p.Partition, human.Count(n, "transaction", "transactions"), p.OpenTransactions[0])
 			}
 		}

@@ -241,8 +241,8 @@ func (a *authenticator) connect(ctx context.Context, d *conn.Dialer, use func(ne
 			return err
 		}
 		a.broker.CompareAndSwap(i, i+1)
-		problem, cure := dial.Explain(ctx, d, address, err)
-		failures = append(failures, fmt.Sprintf("%s: %s. %s", address, problem, cure))
+		problem, fix := dial.Explain(ctx, d, address, err)
+		failures = append(failures, fmt.Sprintf("%s: %s. %s", address, problem, fix))
 	}
 	if len(failures) == 0 {
 		return context.Cause(ctx)

@@ -83,7 +83,7 @@ func readControllerKeys(props map[string]string) (Node, error) {
 	case !hasID:
 		return node, badControllerFile("node.id not found in configuration file")
 	case err != nil:
-		return node, badControllerFile("node.id was no number in configuration file")
+		return node, badControllerFile("node.id was not a number in configuration file")
 	case id < 0:
 		return node, badControllerFile("node.id was negative in configuration file")
 	case !node.Controller:

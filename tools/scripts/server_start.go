@@ -16,7 +16,7 @@ import (
 // serverStart checks the command line of kafka-server-start, and implements -daemon. Without -daemon, the program
 // runs gregor server; see OwnCommand.
 var serverStart = Script{name: "kafka-server-start", summary: "USAGE: kafka-server-start.sh [-daemon] server.properties [--override property=value]*", run: startDaemon, options: []option{
-	{name: "daemon", help: "run in the background, and append the log to kafkaServer.out in $LOG_DIR (default: ../logs from the folder of this script)"},
+	{name: "daemon", help: "run in the background, and append the log to kafkaServer.out in $LOG_DIR (default: ../logs from the directory of this script)"},
 	{name: "override", arg: "property=value", repeated: true, help: "a property to set instead of the file's; may be given several times"},
 }}
 
@@ -63,7 +63,7 @@ func startDaemon(ctx context.Context, c *call) error {
 	}
 	log, err := openDaemonLog()
 	if err != nil {
-		return fmt.Errorf("%w; set LOG_DIR to a folder for the log", err)
+		return fmt.Errorf("%w; set LOG_DIR to a directory for the log", err)
 	}
 	defer log.Close()
 	node := &exec.Cmd{Path: self, Args: append([]string{"gregor"}, args...), Stdout: log, Stderr: log, SysProcAttr: detached()}

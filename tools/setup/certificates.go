@@ -58,9 +58,9 @@ func (p *Plan) openAuthority() (err error) {
 	case p.request.Certificates != "":
 		a.stored, err = p.operatorAuthority()
 	case p.exists(AdminFolder) || slices.ContainsFunc(p.before.Nodes, hasKeyStore):
-		err = fmt.Errorf("%s is missing: copy it back from the folder of a node", p.path(AuthorityFile))
+		err = fmt.Errorf("%s is missing: copy it back from the directory of a node", p.path(AuthorityFile))
 	case p.request.AuthorityKey != "":
-		err = errors.New("--ca-key needs the authority's certificate: name the folder of its ca.pem with --certificates")
+		err = errors.New("--ca-key needs the authority's certificate: name the directory of its ca.pem with --certificates")
 	default: // a key that an interrupted run has left has signed nothing
 		a.stored, err = p.createAuthority(AuthorityKeyFile)
 	}

@@ -54,7 +54,7 @@ func (p trustPath) checkClients(sent, trusted []*x509.Certificate, now time.Time
 	if tlsconfig.IsRoot(last) {
 		return nil
 	}
-	return fmt.Errorf("%s lacks the root certificate or a link to it, so librdkafka and other clients with OpenSSL cannot connect: "+
+	return fmt.Errorf("%s is missing the root certificate or a link to it, so librdkafka and other clients with OpenSSL cannot connect: "+
 		"append the certificate of %s and its issuers", AuthorityFile, last.Issuer)
 }
 

@@ -53,7 +53,7 @@ func TestANodeSendsAllIntermediates(t *testing.T) {
 		if got := s.store("a/node.pem").chain[1:]; !slices.EqualFunc(got, middle, (*x509.Certificate).Equal) {
 			t.Errorf("%s: node.pem has %d intermediates, want both in their order", name, len(got))
 		}
-		if warns := strings.Contains(fmt.Sprint(p.Warnings), "lacks the root"); warns == tlsconfig.IsRoot(c.trusted[0]) {
+		if warns := strings.Contains(fmt.Sprint(p.Warnings), "is missing the root"); warns == tlsconfig.IsRoot(c.trusted[0]) {
 			t.Errorf("%s: got the warnings %q", name, p.Warnings)
 		}
 	}

@@ -68,7 +68,7 @@ func loadCluster(r Request) (Cluster, error) {
 	case isMissing:
 		c, err = newCluster(r)
 	case r.Recover:
-		err = fmt.Errorf("%s exists: if it is outdated or damaged, collect the nodes' files in a new folder", name)
+		err = fmt.Errorf("%s exists: if it is outdated or damaged, collect the nodes' files in a new directory", name)
 	case err == nil:
 		if c, err = parseCluster(props); err != nil {
 			err = fmt.Errorf("%s is damaged: %w", name, err)
@@ -90,13 +90,13 @@ func newCluster(r Request) (Cluster, error) {
 	entries, _ := os.ReadDir(r.Folder) // writing reports a folder that cannot be used
 	for _, e := range entries {
 		if !strings.HasPrefix(e.Name(), ".") && e.Name() != "lost+found" && !vfs.IsDesktopEntry(e.Name(), e.IsDir()) {
-			return Cluster{}, fmt.Errorf("%s contains %s, but no %s: choose a new folder, put that file back, or --recover it",
+			return Cluster{}, fmt.Errorf("%s contains %s, but no %s: choose a new directory, put that file back, or --recover it",
 				r.Folder, e.Name(), ClusterFile)
 		}
 	}
 	changesCluster := r.Rotate != "" || len(r.Clients)+len(r.Remove)+len(r.External) > 0
 	if r.Renew || (changesCluster && !r.namesNodes()) {
-		return Cluster{}, fmt.Errorf("%s has no %s: name the folder that gregor init has written", r.Folder, ClusterFile)
+		return Cluster{}, fmt.Errorf("%s has no %s: name the directory that gregor init has written", r.Folder, ClusterFile)
 	}
 	id, err := ids.RandomUUID(rand.Reader)
 	return Cluster{ID: id.String(), Secure: !r.Insecure, nodeLogin: nodeLogin{login: login{nodeUser, rand.Text()}},
@@ -140,7 +140,7 @@ func parseCluster(props map[string]string) (Cluster, error) {
 		c.Nodes = append(c.Nodes, n)
 	}
 	if len(missing) > 0 {
-		return c, fmt.Errorf("it lacks %s", strings.Join(missing, ", "))
+		return c, fmt.Errorf("it is missing %s", strings.Join(missing, ", "))
 	}
 	return c, nil
 }
@@ -149,7 +149,7 @@ func (c *Cluster) parseRotations(props map[string]string) (err error) {
 	number := func(key string, limit int) int {
 		n, invalid := strconv.Atoi(cmp.Or(strings.TrimSpace(props[key]), "0"))
 		if invalid != nil || n < 0 || n > limit {
-			err = fmt.Errorf("%s is no number from 0 to %d", key, limit)
+			err = fmt.Errorf("%s is not a number from 0 to %d", key, limit)
 		}
 		return n
 	}

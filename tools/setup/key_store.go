@@ -40,7 +40,7 @@ func readKeyStore(files ...string) (keyStore, error) {
 func (s *keyStore) addPEM(origin string, text []byte) error {
 	block, rest := pem.Decode(text)
 	if block == nil {
-		return fmt.Errorf("%s is no PEM file: convert it with openssl", origin)
+		return fmt.Errorf("%s is not a PEM file: convert it with openssl", origin)
 	}
 	for ; block != nil; block, rest = pem.Decode(rest) {
 		if err := s.add(block); err != nil {

@@ -108,14 +108,14 @@ func parseNode(name, roles string) (Node, error) {
 	}
 	if ip, err := netip.ParseAddr(strings.Trim(n.Host, "[]")); err == nil && ip.Zone() == "" {
 		if ip.IsUnspecified() {
-			return n, fmt.Errorf("%q is no address that others can connect to: write the machine's name or address", name)
+			return n, fmt.Errorf("%q is not an address that others can connect to: write the machine's name or address", name)
 		}
 		n.Host = ip.String()
 		return n, nil
 	}
 	isMistypedAddress := strings.Trim(n.Host, "0123456789.") == ""
 	if len(n.Host) > 240 || !hostName.MatchString(n.Host) || isMistypedAddress {
-		return n, fmt.Errorf("%q is no host: write an IP address, or a name of letters, digits, dots and dashes", name)
+		return n, fmt.Errorf("%q is not a host: write an IP address, or a name of letters, digits, dots and dashes", name)
 	}
 	if slices.Contains([]string{AdminFolder, ClientsFolder, ClusterFile, AuthorityFile, AuthorityKeyFile}, n.Folder()) {
 		return n, fmt.Errorf("gregor init needs the name %q for itself: write the host's full name", name)

@@ -62,7 +62,7 @@ func (p *Plan) newKeyStore(n Node) (store keyStore, err error) {
 	}
 	for _, host := range present.names() {
 		if !slices.Contains(store.names(), host) {
-			p.warn("the new certificate of %s lacks the name %s, so that node takes it only at a restart", n.Name(), host)
+			p.warn("the new certificate of %s is missing the name %s, so that node takes it only at a restart", n.Name(), host)
 		}
 	}
 	return store, nil

@@ -94,7 +94,7 @@ func (c *Cluster) recoverNode(folder string, props map[string]string) error {
 		n.FirstPort = 0
 	}
 	if n.Folder() != folder {
-		return fmt.Errorf("this is the node %s: rename its folder to %s", n.Name(), n.Folder())
+		return fmt.Errorf("this is the node %s: rename its directory to %s", n.Name(), n.Folder())
 	}
 	if c.ID = cmp.Or(c.ID, clusterID); c.ID != clusterID {
 		return fmt.Errorf("it belongs to another cluster than %s", c.Nodes[0].Name())

@@ -62,7 +62,7 @@ func (p *Plan) rotateAuthority() error {
 		return err
 	}
 	if c.step == AcceptBoth && !p.request.ClientsReady {
-		return fmt.Errorf("the next step locks out each client that lacks the new %s: when all run with it, "+
+		return fmt.Errorf("the next step locks out each client that is missing the new %s: when all run with it, "+
 			"add --clients-ready", AuthorityFile)
 	}
 	c.step = c.step.next()

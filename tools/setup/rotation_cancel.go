@@ -50,5 +50,5 @@ func (p *Plan) cancelPassword(users storedUsers, inFolder login) error {
 		}
 		return nil
 	}
-	return fmt.Errorf("this folder lacks the old password of %s: continue the rotation without --cancel", inFolder.user)
+	return fmt.Errorf("this directory is missing the old password of %s: continue the rotation without --cancel", inFolder.user)
 }

@@ -121,7 +121,7 @@ func (p *Plan) rotateNodePassword() error {
 func (p *Plan) usesLogin(n Node, c extensions.Credentials) error {
 	l := p.Cluster.nodeLogin
 	if revision, _ := strconv.Atoi(c.LoginRevision); revision > l.revision {
-		return errors.New("has a newer login than this folder: copy nothing from here; use the newest folder, " +
+		return errors.New("has a newer login than this directory: copy nothing from here; use the newest directory, " +
 			"or --recover a new one")
 	}
 	if c.LoginRevision != l.label() {

@@ -83,12 +83,12 @@ func (p *Plan) rotatePassword(users storedUsers, name string) error {
 	case p.request.Cancel:
 		return p.cancelPassword(users, l)
 	case p.request.ClientsReady && !isInFolder:
-		return fmt.Errorf("no new password of %s waits in this folder: to begin a rotation, leave out --clients-ready", name)
+		return fmt.Errorf("no new password of %s waits in this directory: to begin a rotation, leave out --clients-ready", name)
 	case p.request.ClientsReady:
 		p.keepOnly(l)
 	case isInFolder: // the first step is repeated
 	case hasSecond && !p.request.Force && !p.request.Recover:
-		return fmt.Errorf("%s has a second password that %s lacks: copy that folder back from the application, "+
+		return fmt.Errorf("%s has a second password that %s does not have: copy that directory back from the application, "+
 			"or end that password with --force", name, p.path(folderOf(name)))
 	default:
 		if users.isFirst(l) {

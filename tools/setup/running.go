@@ -81,7 +81,7 @@ func (p *Plan) connect(ctx context.Context, props map[string]string) (*runningCl
 	}
 	described, err := admin.DescribeCluster(ctx, client, admin.AllBrokers)
 	if err == nil && described.ClusterID != p.Cluster.ID {
-		err = fmt.Errorf("the cluster %s answers at %s, but this folder belongs to %s",
+		err = fmt.Errorf("the cluster %s answers at %s, but this directory belongs to %s",
 			described.ClusterID, props[serversKey], p.Cluster.ID)
 	}
 	if err != nil {
@@ -125,7 +125,7 @@ func (c *runningCluster) refuseOtherNodes(known Cluster) error {
 	brokers, voters, err := c.members()
 	for _, id := range slices.Concat(brokers, voters) {
 		if !slices.ContainsFunc(known.Nodes, func(n Node) bool { return n.ID == id }) {
-			return fmt.Errorf("the running cluster has a node %d, which this folder lacks: "+
+			return fmt.Errorf("the running cluster has a node %d, which this directory does not have: "+
 				"collect the files of all nodes for --recover; if that node is gone for good, add --force", id)
 		}
 	}

@@ -165,7 +165,7 @@ func (p *Plan) planNode(n Node, isNamed bool) error {
 		p.put(file, wanted.text())
 	default:
 		if p.request.Renew || len(p.Added)+len(p.Removed)+len(p.request.External) > 0 {
-			p.warn("%s has no folder here, and is left out: name it to write its folder again, or --remove it", n.Name())
+			p.warn("%s has no directory here, and is left out: name it to write its directory again, or --remove it", n.Name())
 		}
 		return nil
 	}
@@ -185,7 +185,7 @@ func (p *Plan) refuseFormerNode(file string, n Node) error {
 	}
 	actual, err := properties.ReadFile(p.path(file))
 	if id := strings.TrimSpace(actual["node.id"]); err == nil && id != fmt.Sprint(n.ID) {
-		return fmt.Errorf("%s belongs to node %s, which has left the cluster: move that folder away", p.path(n.Folder()), id)
+		return fmt.Errorf("%s belongs to node %s, which has left the cluster: move that directory away", p.path(n.Folder()), id)
 	}
 	return err
 }

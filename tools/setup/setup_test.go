@@ -248,30 +248,30 @@ func TestTheOperatorsCertificates(t *testing.T) {
 func TestMistakesAreRefused(t *testing.T) {
 	s := newSite(t)
 	for want, r := range map[string]Request{
-		"name the nodes":        {Brokers: hosts("a")},
-		"named twice":           {Combined: hosts("a A")},
-		"both roles in --nodes": {Controllers: hosts("a"), Brokers: hosts("a")},
-		`"../a" is no host`:     {Combined: hosts("../a")},
-		`"a_1" is no host`:      {Combined: hosts("a_1")},
-		`"10.0.0" is no host`:   {Combined: hosts("10.0.0")},
-		"others can connect":    {Combined: hosts("0.0.0.0")},
-		"for itself":            {Combined: hosts("admin")},
-		"port from 1":           {Combined: hosts("a:65535")},
-		"would both use":        {Combined: hosts("a:9092 a:9093")},
-		"loopback":              {Combined: hosts("localhost b")},
-		"all brokers a rack":    {Combined: hosts("a b"), Racks: map[string]string{"a": "x"}},
-		"a node of the cluster": {Combined: hosts("a"), Racks: map[string]string{"b": "x"}},
-		"write a name":          {Combined: hosts("a"), Clients: hosts("../x")},
-		"super user":            {Combined: hosts("a"), Clients: hosts("node")},
-		"has no certificates":   {Combined: hosts("a"), Insecure: true, Certificates: "x"},
-		"has no " + ClusterFile: {Renew: true},
+		"name the nodes":         {Brokers: hosts("a")},
+		"named twice":            {Combined: hosts("a A")},
+		"both roles in --nodes":  {Controllers: hosts("a"), Brokers: hosts("a")},
+		`"../a" is not a host`:   {Combined: hosts("../a")},
+		`"a_1" is not a host`:    {Combined: hosts("a_1")},
+		`"10.0.0" is not a host`: {Combined: hosts("10.0.0")},
+		"others can connect":     {Combined: hosts("0.0.0.0")},
+		"for itself":             {Combined: hosts("admin")},
+		"port from 1":            {Combined: hosts("a:65535")},
+		"would both use":         {Combined: hosts("a:9092 a:9093")},
+		"loopback":               {Combined: hosts("localhost b")},
+		"all brokers a rack":     {Combined: hosts("a b"), Racks: map[string]string{"a": "x"}},
+		"a node of the cluster":  {Combined: hosts("a"), Racks: map[string]string{"b": "x"}},
+		"write a name":           {Combined: hosts("a"), Clients: hosts("../x")},
+		"super user":             {Combined: hosts("a"), Clients: hosts("node")},
+		"has no certificates":    {Combined: hosts("a"), Insecure: true, Certificates: "x"},
+		"has no " + ClusterFile:  {Renew: true},
 	} {
 		s.refuses(r, want)
 	}
 	s.run(Request{Combined: hosts("a")})
 	s.refuses(Request{Insecure: true}, "is a secured cluster")
 	s.edit(ClusterFile, "node.password", "#")
-	s.refuses(Request{}, "lacks node.password")
+	s.refuses(Request{}, "is missing node.password")
 	s.must(os.Remove(filepath.Join(s.dir, ClusterFile)))
 	s.refuses(Request{Combined: hosts("a")}, "put that file back")
 }

@@ -86,7 +86,7 @@ func (c *accessCopy) copyACLs(ctx context.Context) error {
 		return a.Permission == deny || c.vital[a.Principal] || c.belongsToMoved(a)
 	})
 	if len(extra) > 0 {
-		c.leave("The destination keeps %s that the source lacks, such as %s. If you have revoked rights, revoke them there too.",
+		c.leave("The destination keeps %s that the source does not have, such as %s. If you have revoked rights, revoke them there too.",
 			human.Count(len(extra), "ACL", "ACLs"), extra[0].String())
 	}
 	return nil
@@ -191,7 +191,7 @@ func (c *accessCopy) removeACLs(ctx context.Context, extra []acl.Binding) error 
 		return false
 	})
 	for _, who := range slices.Sorted(maps.Keys(kept)) {
-		c.leave("%s keeps ACLs that the source lacks, because the mirror or the destination's brokers may need them.", who)
+		c.leave("%s keeps ACLs that the source does not have, because the mirror or the destination's brokers may need them.", who)
 	}
 	for _, some := range acl.RemovalBatches(extra) {
 		if err := c.applyACLs(ctx, "remove", some, acl.RemoveAll); err != nil {

@@ -47,7 +47,7 @@ func (k *Link) Send(ctx context.Context, req kmsg.Request) (kmsg.Response, error
 		k.Close()
 	}
 	if errors.Is(err, kerr.UnsupportedVersion) {
-		err = fmt.Errorf("a copy with the same offsets needs the protocol of Kafka 2.1, which Azure Event Hubs lacks, for example; "+
+		err = fmt.Errorf("a copy with the same offsets needs the protocol of Kafka 2.1, which Azure Event Hubs does not have, for example; "+
 			"use MirrorMaker 2: %w", err)
 	}
 	return resp, err

@@ -116,5 +116,5 @@ func (c *call) require(op kmsg.ACLOperation, scope string) error {
 	if c.Auditor != nil {
 		c.Auditor.Denied(&c.client, c.request.Method, op, kind, name, by) // without the path, so that the log can count similar entries
 	}
-	return subjects.Errorf(subjects.Forbidden, "%s lacks the permission %s on the %s %s: add an ACL.", c.client.Principal, op, strings.ToLower(kind.String()), name)
+	return subjects.Errorf(subjects.Forbidden, "%s is missing the permission %s on the %s %s: add an ACL.", c.client.Principal, op, strings.ToLower(kind.String()), name)
 }

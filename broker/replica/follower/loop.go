@@ -252,7 +252,7 @@ func (l *fetchLoop) resolveOutOfRange(ctx context.Context, peer replica.Peer) er
 		case fp.at.LastEpoch > fp.Epoch:
 			err = cmp.Or(fp.DropImpossibleBatch(), fmt.Errorf("the local log ends in leader epoch %d, "+
 				"but the leader is only at epoch %d: "+
-				"if the leader has all records, stop this broker and remove the partition's folder",
+				"if the leader has all records, stop this broker and remove the partition's directory",
 				fp.at.LastEpoch, fp.Epoch))
 		}
 		if err != nil {
@@ -271,7 +271,7 @@ type leaderOffset struct {
 	err    error
 }
 
-var errNotInResponse = errors.New("the leader's response lacks the partition")
+var errNotInResponse = errors.New("the leader's response is missing the partition")
 
 // listOffsets asks the leader for one offset of each partition. The last parameter is one of the special
 // timestamps.

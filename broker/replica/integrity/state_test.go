@@ -29,8 +29,8 @@ func TestWhoWaitsAfterAHoleRemains(t *testing.T) {
 		"no leader":                     {10, ids.NoNode, NoCopy, Lacks, false, false},
 		"the leader is down":            {10, other, NoCopy, Unreached | Lacks, false, false},
 		"a third replica is down":       {10, other, NoCopy, Unreached | Lacks | LeaderLacks, true, false},
-		"all lack it":                   {10, other, NoCopy, Lacks | LeaderLacks, true, true},
-		"all lack the start":            {0, other, NoCopy, Lacks | LeaderLacks, true, false},
+		"all are missing it":            {10, other, NoCopy, Lacks | LeaderLacks, true, true},
+		"all are missing the start":     {0, other, NoCopy, Lacks | LeaderLacks, true, false},
 		"the follower has diverged":     {10, other, Diverged, 0, true, false},
 		"a third replica has diverged":  {10, other, Diverged, LeaderUnreached, false, false},
 		"one is down, one has diverged": {10, self, Diverged, Unreached, true, false},
@@ -78,7 +78,7 @@ func TestStartIsLostOnlyAsFarAsEveryFollowerLacksIt(t *testing.T) {
 		change func(*Replica)
 		want   ids.Offset
 	}{
-		"all lack it":        {func(*Replica) {}, 10},
+		"all are missing it": {func(*Replica) {}, 10},
 		"one has a part":     {func(r *Replica) { r.Followers[1].Start = 4 }, 4},
 		"one has it":         {func(r *Replica) { r.Followers[0].Start = 0 }, 0},
 		"one is away":        {func(r *Replica) { r.Followers[1].Fetched = false }, 0},

@@ -31,7 +31,7 @@ func newClient(cluster string, options ...kgo.Opt) (*kgo.Client, error) {
 	}
 	path := config["ssl.ca.location"]
 	if path == "" {
-		return nil, fmt.Errorf("%s lacks ssl.ca.location; use the application's librdkafka.properties", cluster)
+		return nil, fmt.Errorf("%s is missing ssl.ca.location; use the application's librdkafka.properties", cluster)
 	}
 	if !filepath.IsAbs(path) {
 		path = filepath.Join(filepath.Dir(cluster), path)

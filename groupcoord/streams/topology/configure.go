@@ -48,7 +48,7 @@ func wronglyPartitioned(format string, args ...any) *Status {
 }
 
 // Configure derives the tasks and the internal topics of a topology. A fault that creating or
-// changing topics can cure is a Status of the result. Other faults are STREAMS_INVALID_TOPOLOGY, as
+// changing topics can fix is a Status of the result. Other faults are STREAMS_INVALID_TOPOLOGY, as
 // are more than MaxTasks tasks. t need not have passed Check. The time is O(n log n) in the size of t.
 func Configure(t *Topology, img modern.Image) (*Configured, *modern.Refusal) {
 	if r := validate(t); r != nil {

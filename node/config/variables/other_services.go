@@ -16,7 +16,7 @@ const (
 
 // otherServices are the programs beside a broker in Compose files, whose images get replaced by mistake. Their patterns match only
 // variables of the program itself, and neither those of its clients nor those that Kubernetes sets for a Service.
-var otherServices = []struct{ pattern, program, cure string }{
+var otherServices = []struct{ pattern, program, fix string }{
 	{`SCHEMA_REGISTRY_(KAFKASTORE_.+|KAFKA_BROKERS|HOST_NAME|LISTENERS)`, "a schema registry", useRegistry},
 	{`KARAPACE_KARAPACE_REST`, "Karapace's REST proxy", keepImage},
 	{`KARAPACE_(BOOTSTRAP_URI|KARAPACE_REGISTRY)`, "the schema registry Karapace", useRegistry},
@@ -40,8 +40,8 @@ func (t *translation) refuseOtherService() error {
 		switch {
 		case i < 0:
 		case !isBroker:
-			return fmt.Errorf("%s configures %s, but this image runs a broker: %s", names[i], s.program, s.cure)
-		case s.cure == useRegistry && !t.has(keyRegistry):
+			return fmt.Errorf("%s configures %s, but this image runs a broker: %s", names[i], s.program, s.fix)
+		case s.fix == useRegistry && !t.has(keyRegistry):
 			t.warn("%s is ignored: for a schema registry in this broker, set %s=:8081", names[i], Name(keyRegistry))
 		}
 	}

@@ -64,7 +64,7 @@ func readFile(path string, prepare func([]byte) []byte) (map[string]string, erro
 		return nil, fmt.Errorf("cannot read the configuration: %w", err)
 	}
 	if st.IsDir() {
-		return nil, fmt.Errorf("%s is a folder: name the properties file in it", path)
+		return nil, fmt.Errorf("%s is a directory: name the properties file in it", path)
 	}
 	if st.Size() > maxFileSize {
 		return nil, fmt.Errorf("%s has %d bytes: a properties file has at most %d", path, st.Size(), maxFileSize)

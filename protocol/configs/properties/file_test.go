@@ -26,7 +26,7 @@ func TestReadFileFollowsJavaProperties(t *testing.T) {
 
 func TestReadFileNamesTheMistake(t *testing.T) {
 	dir := t.TempDir()
-	for path, want := range map[string]string{dir: "is a folder", filepath.Join(dir, "none"): "no such file"} {
+	for path, want := range map[string]string{dir: "is a directory", filepath.Join(dir, "none"): "no such file"} {
 		if _, err := ReadFile(path); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("ReadFile(%s) = %v, want %q", path, err, want)
 		}

@@ -26,7 +26,7 @@ func ReadNodeFile(path string) (map[string]string, error) {
 		return nil, err
 	}
 	if strings.Contains(folder, ",") {
-		return nil, fmt.Errorf("%s has a comma in its path, which would separate log.dirs: move the node to another folder", folder)
+		return nil, fmt.Errorf("%s has a comma in its path, which would separate log.dirs: move the node to another directory", folder)
 	}
 	for key, value := range props {
 		if !IsPathKey(key) {

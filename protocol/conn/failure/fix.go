@@ -63,7 +63,7 @@ func refusalFix(err error) string {
 		return "add the user of this node to super.users on all nodes"
 	case errors.Is(err, kerr.InconsistentClusterID):
 		return "the nodes have different cluster ids, so correct controller.quorum.bootstrap.servers or " +
-			"controller.quorum.voters, or use a folder that is formatted with the id of that cluster"
+			"controller.quorum.voters, or use a directory that is formatted with the id of that cluster"
 	case errors.Is(err, kerr.SaslAuthenticationFailed):
 		return "correct the user and the password in this listener's sasl.jaas.config, on this node or on the other one"
 	case errors.Is(err, kerr.UnsupportedSaslMechanism):

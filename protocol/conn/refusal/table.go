@@ -152,7 +152,7 @@ func summarize(all []*series) extensions.RefusedClients {
 	})
 	e := all[0].last
 	sum := extensions.RefusedClients{Reason: e.Reason.Name, Listener: e.Listener, Problem: e.Reason.problem,
-		Cure: e.Reason.fix, IsHarmful: e.Reason.notice.isHarmful, Client: e.Client, Error: e.Error}
+		Fix: e.Reason.fix, IsHarmful: e.Reason.notice.isHarmful, Client: e.Client, Error: e.Error}
 	for _, s := range all {
 		sum.Count += s.count
 		sum.Addresses = append(sum.Addresses, s.last.Client.Address)

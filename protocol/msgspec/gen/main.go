@@ -20,7 +20,7 @@ import (
 
 func main() {
 	in := flag.String("in", "", "description file")
-	out := flag.String("out", ".", "folder of the package")
+	out := flag.String("out", ".", "directory of the package")
 	pkg := flag.String("package", "records", "name of the package")
 	single := flag.String("single", "", "write everything into this one file, without a registry")
 	flag.Parse()

@@ -94,7 +94,7 @@ func (k *kdcClient) fromCache() (*ticket, error) {
 	}
 	owner, granting, err := parseTicketCache(raw, time.Now())
 	if err != nil {
-		return nil, fmt.Errorf("%s is damaged or is no ticket cache: run kinit", path)
+		return nil, fmt.Errorf("%s is damaged or is not a ticket cache: run kinit", path)
 	}
 	if wanted, err := parseName(k.who.Principal, k.config.DefaultRealm()); k.who.Principal != "" && (err != nil || !wanted.equal(owner)) {
 		return nil, fmt.Errorf("%s has the tickets of %q: run kinit %s", path, owner, k.who.Principal)

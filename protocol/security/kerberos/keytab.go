@@ -26,7 +26,7 @@ func readKeys(path string, owner name) (*keytab.Keytab, error) {
 	}
 	all, own := keytab.New(), keytab.New()
 	if withoutPanic(func() error { return all.Unmarshal(raw) }) != nil { // the library's error contains the whole file
-		return nil, fmt.Errorf("%s is damaged or is no keytab: check it with klist -k", path)
+		return nil, fmt.Errorf("%s is damaged or is not a keytab: check it with klist -k", path)
 	}
 	for _, e := range all.Entries {
 		if owner.equalFold(name{e.Principal.Components, e.Principal.Realm}) && slices.Contains(aesTypes, e.Key.KeyType) {

@@ -234,7 +234,7 @@ func TestClientRefusesServerWithoutTheKey(t *testing.T) {
 func TestErrorOfDamagedKeytabHasNoKey(t *testing.T) {
 	raw := must(serviceKeys.Marshal())
 	path := writeFile(t, raw[:len(raw)-3])
-	if _, err := readKeys(path, service); err == nil || err.Error() != path+" is damaged or is no keytab: check it with klist -k" {
+	if _, err := readKeys(path, service); err == nil || err.Error() != path+" is damaged or is not a keytab: check it with klist -k" {
 		t.Errorf("%q", err)
 	}
 }

@@ -31,9 +31,9 @@ var OpenAWSKeys = func(options map[string]string, host string) (AWSKeys, error) 
 }
 
 // Error is a login that has failed because of the user's identity.
-type Error struct{ Problem, Cure string }
+type Error struct{ Problem, Fix string }
 
-func (e *Error) Error() string { return e.Problem + ". " + e.Cure }
+func (e *Error) Error() string { return e.Problem + ". " + e.Fix }
 
 // mskLogin finds its keys at the first login, when it knows a host.
 type mskLogin struct {

@@ -15,6 +15,10 @@
 //   - An invalid setting of a listener that the node does not have only prevents adding that listener.
 //
 // The groups of a user are part of the principal, so no cached permission outlives a re-authentication.
+//
+// A new mechanism needs a file in each of two packages. Package sasl gets its messages, as a sasl.Mechanism and a
+// sasl.Client. This package gets NAME_settings.go, which reads its properties, and entries in modules, Builder.start and
+// scope.client.
 package login
 
 import (

@@ -1,6 +1,6 @@
 // Package sasl contains the SASL mechanisms with which clients and other nodes log in to a node:
 // PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 and OAUTHBEARER. It is pure: the caller passes the messages of
-// the peer and the time, and sends the answers.
+// the peer and the time, and sends the answers. It reads no property; package login does, and says how to add a mechanism.
 //
 //	Server    the mechanisms of one listener
 //	Login     the login state of one connection: handshake, exchange, re-authentication

@@ -95,7 +95,7 @@ func (r *TokenRules) checkRequired(payload []byte) error {
 	}
 	for _, required := range r.Required {
 		if !r.hasClaim(claims, required) {
-			return fmt.Errorf("claim %s is missing, or lacks the required value", required.Name)
+			return fmt.Errorf("claim %s is missing, or does not have the required value", required.Name)
 		}
 	}
 	return nil

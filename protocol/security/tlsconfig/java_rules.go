@@ -46,7 +46,7 @@ func keepByRules(paths [][]*x509.Certificate, rules []pathRule, usage x509.ExtKe
 func checkKeyUsage(path []*x509.Certificate, _ x509.ExtKeyUsage) error {
 	leaf := path[0]
 	if extensionOf(leaf.Extensions, oidKeyUsage).Id != nil && leaf.KeyUsage&x509.KeyUsageDigitalSignature == 0 {
-		return fmt.Errorf("the key usage of %s lacks digitalSignature: issue it again with that usage", nameOf(leaf))
+		return fmt.Errorf("the key usage of %s is missing digitalSignature: issue it again with that usage", nameOf(leaf))
 	}
 	return nil
 }
@@ -62,7 +62,7 @@ func checkNetscapeType(path []*x509.Certificate, usage x509.ExtKeyUsage) error {
 	}
 	var types asn1.BitString
 	if _, err := asn1.Unmarshal(e.Value, &types); err != nil || types.At(bit) == 0 {
-		return fmt.Errorf("the nsCertType of %s lacks %s: issue it again without that extension", nameOf(path[0]), role)
+		return fmt.Errorf("the nsCertType of %s is missing %s: issue it again without that extension", nameOf(path[0]), role)
 	}
 	return nil
 }

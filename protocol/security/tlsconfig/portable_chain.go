@@ -79,7 +79,7 @@ func checkOpenSSLRules(path, trusted []*x509.Certificate, now time.Time) error {
 			return fmt.Errorf("the RSA key of %s has fewer than %d bits: replace it", nameOf(c), minRSABits)
 		}
 		if len(c.ExtKeyUsage) > 0 && !slices.Contains(c.ExtKeyUsage, x509.ExtKeyUsageServerAuth) {
-			return fmt.Errorf("the extended key usage of %s lacks serverAuth: issue it again with that usage",
+			return fmt.Errorf("the extended key usage of %s is missing serverAuth: issue it again with that usage",
 				nameOf(c))
 		}
 		if i == 0 {

@@ -17,7 +17,7 @@ func (l *Listener) Unacceptable() error {
 	for _, c := range g.server.Certificates {
 		switch {
 		case !isForServers(c.Leaf):
-			err = errors.New("the certificate's extended key usage lacks serverAuth")
+			err = errors.New("the certificate's extended key usage is missing serverAuth")
 		case g.source.identification == "":
 			return nil
 		default:

@@ -53,18 +53,18 @@ func brokenRule(d Departure, f Facts, got Decision) string {
 	purged := f.Status.State != Unneeded && f.LastEpoch() < f.Status.Before
 	sawIt := d.Topic == f.Topic && d.Before == AnyEpoch && len(f.Evidence) > 0
 	for rule, broken := range map[string]bool{
-		"each folder has a fate":                          got.Fate < Delete || got.Fate > Keep,
-		"only a request or another copy deletes":          got.Fate == Delete && !asked && !copied,
-		"a request or another copy leaves no stray":       got.Fate >= Compare && (asked || copied),
-		"a deletion has a reason, and a stray has none":   (got.Why != 0) != (got.Fate <= Wait),
-		"an undeletion finds the folder":                  needed && !copied && got.Fate != Wait,
-		"only the original of a topic that returns waits": got.Fate == Wait && (!f.Original || f.Status.State == Unneeded),
-		"a lost folder does not wait as an empty one":     got.Fate == Wait && !f.HasFolder && f.Watermark > 0,
-		"a purge keeps what was written after a return":   got.Fate == Wait && f.HasFolder && !purged && !sawIt && (Waiting{Newer: got.Newer}).Fate(Status{}) == Delete,
-		"no server removes a folder that must stay":       (got.Fate >= Compare || got.Newer) != (got.Suffix() == StraySuffix),
-		"a folder without a topic id is never compared":   got.Fate == Compare && f.Topic.IsZero(),
-		"only a clean move eases the comparison":          got.Committed > 0 && (!covered || d.LastCopy || d.Cause != MovedWhileDown),
-		"the end of a log is uncertain after a crash":     got.Certain && f.HasFolder && !f.Open && !f.CleanStop,
+		"each directory has a fate":                        got.Fate < Delete || got.Fate > Keep,
+		"only a request or another copy deletes":           got.Fate == Delete && !asked && !copied,
+		"a request or another copy leaves no stray":        got.Fate >= Compare && (asked || copied),
+		"a deletion has a reason, and a stray has none":    (got.Why != 0) != (got.Fate <= Wait),
+		"an undeletion finds the directory":                needed && !copied && got.Fate != Wait,
+		"only the original of a topic that returns waits":  got.Fate == Wait && (!f.Original || f.Status.State == Unneeded),
+		"a lost directory does not wait as an empty one":   got.Fate == Wait && !f.HasFolder && f.Watermark > 0,
+		"a purge keeps what was written after a return":    got.Fate == Wait && f.HasFolder && !purged && !sawIt && (Waiting{Newer: got.Newer}).Fate(Status{}) == Delete,
+		"no server removes a directory that must stay":     (got.Fate >= Compare || got.Newer) != (got.Suffix() == StraySuffix),
+		"a directory without a topic id is never compared": got.Fate == Compare && f.Topic.IsZero(),
+		"only a clean move eases the comparison":           got.Committed > 0 && (!covered || d.LastCopy || d.Cause != MovedWhileDown),
+		"the end of a log is uncertain after a crash":      got.Certain && f.HasFolder && !f.Open && !f.CleanStop,
 	} {
 		if broken {
 			return rule

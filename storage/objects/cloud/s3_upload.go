@@ -58,7 +58,7 @@ func (c s3Checksum) confirm(etag, crc *string, encryption types.ServerSideEncryp
 	if err != nil || len(sum) != md5.Size || c.md5 == nil || encryption != "" || *c.md5 == base64.StdEncoding.EncodeToString(sum) {
 		return nil
 	}
-	return repeatable{fmt.Errorf("%w: if the server's ETags are no MD5 sums, set rsm.config.storage.aws.checksum.check.enabled=true", errOtherChecksum)}
+	return repeatable{fmt.Errorf("%w: if the server's ETags are not MD5 sums, set rsm.config.storage.aws.checksum.check.enabled=true", errOtherChecksum)}
 }
 
 // withData is an option of the calls that send data. Without TLS the SDK would hash them with SHA-256, also on loopback.

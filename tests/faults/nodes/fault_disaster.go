@@ -114,7 +114,7 @@ func (r *run) makeMistake(name string, rnd *rand.Rand, backup diskCopy) (err err
 		each("get a mistyped store", r.brokers(), func(id int) error { return r.cluster.Override(id, storeKey, mistypedURL) })
 	case name == "removed-topic":
 		topic, _, _ := strings.Cut(pick(rnd, r.streams...).topic, "-")
-		each("lose folders", r.brokers(), logs(r.removeMatches(rnd, topic+"-*", 1)))
+		each("lose directories", r.brokers(), logs(r.removeMatches(rnd, topic+"-*", 1)))
 	default:
 		each("get empty log directories", r.brokers(), logs(r.cluster.WipeDisk))
 	}

@@ -31,7 +31,7 @@ var (
 	workloadsFlag = flag.String("workloads", "", "run these workloads, such as records,share")
 	faultsFlag    = flag.String("faults", "", "use these faults in turn, such as kill,hung-disk")
 	patienceFlag  = flag.Duration("patience", time.Minute, "time without any change after which a wait counts as a hang")
-	logsFlag      = flag.String("logs", "", "folder for the logs of -seed, which is then kept")
+	logsFlag      = flag.String("logs", "", "directory for the logs of -seed, which is then kept")
 )
 
 // small are the runs of a plain `go test` and of `make race`, in real time. Together they have every workload that a seed may draw, and the faults that need no long timeout.

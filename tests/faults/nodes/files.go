@@ -116,7 +116,7 @@ func writeFile(fsys vfs.FS, name string, data []byte) error {
 	return errors.Join(err, f.Close())
 }
 
-// removeFiles returns a function that removes what an operator removes to make space or to cure an error.
+// removeFiles returns a function that removes what an operator removes to make space or to fix an error.
 func (r *run) removeFiles(rnd *rand.Rand) func(cluster.Disk) error {
 	return r.removeMatches(rnd, pick(rnd, "*-[0-9]*", "*/*", "*/*.log", "*/0*", "*/*index", "*/*.snapshot", "*checkpoint", "*/*checkpoint"), pick(rnd, 0.05, 0.5, 1))
 }

@@ -215,7 +215,7 @@ func (s *sites) stoppedTopics(ctx context.Context) (stopped []string, _ error) {
 	return stopped, err
 }
 
-// check judges the results, and waits until each copy is equal to its source. It cures those that have stopped.
+// check judges the results, and waits until each copy is equal to its source. It fixes those that have stopped.
 func (s *sites) check() error {
 	s.app.kill()
 	for _, m := range s.mirrors {
@@ -231,13 +231,13 @@ func (s *sites) check() error {
 	if err := errors.Join(s.checkResults(original), s.checkMark(s.primary)); err != nil {
 		return err
 	}
-	for cures := 0; ; cures++ {
+	for fixes := 0; ; fixes++ {
 		stopped, err := s.awaitCopies(original)
 		if err != nil {
 			return err
 		} else if len(stopped) == 0 {
 			break
-		} else if cures == 2 { // each of two topics may stop
+		} else if fixes == 2 { // each of two topics may stop
 			return fmt.Errorf("stuck: %v have stopped again", stopped)
 		}
 		s.r.say("%v have stopped", stopped)

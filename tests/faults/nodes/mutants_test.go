@@ -75,7 +75,7 @@ var knownFaults = []knownFault{
 			File: "controller/decide/unclean_recovery.go",
 			Old:  "	if len(c.replicas) == 1 || !waits",
 			New:  "	if MUTANT || len(c.replicas) == 1 || !waits"}}},
-	{"compaction removes tombstones that an absent replica lacks",
+	{"compaction removes tombstones that an absent replica is missing",
 		staged{1, plain + "partitions=1,log-dirs=1,tls=0", "compaction", "kill"}, `undeleted-key`,
 		[]mutant.Edit{{File: "broker/replica/maintenance.go",
 			Old: "return reg == nil || len(reg.ISR) < len(reg.Replicas)",

@@ -20,7 +20,7 @@ import (
 	"github.com/gregorbroker/gregor/storage/remote/catalog"
 )
 
-// The ERROR lines of tiered storage end with the cure for their cause.
+// The ERROR lines of tiered storage end with the fix for their cause.
 const (
 	tierLacksCluster = `fails, and will be retried\. .*: ` +
 		`check that (the topic __remote_log_metadata has leaders|a majority of the controllers is running)`

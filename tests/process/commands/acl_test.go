@@ -47,12 +47,12 @@ func startWithLimitedUser(t *testing.T) (_ *proxied, root, ann string) {
 func TestOneACLCommandTakesSeveralResources(t *testing.T) {
 	t.Parallel()
 	p, root, ann := startWithLimitedUser(t)
-	for line, cure := range map[string]string{
+	for line, fix := range map[string]string{
 		"write --topic orders --group g":               `--group has none of these operations: add one of read, `,
 		"read cluster-action --topic orders --group g": `none of these resources has the operation cluster-action`,
 		"read --topic orders --user ann":               `write a principal as User:NAME`,
 	} {
-		p.run("acl allow User:ann "+line+root).want(2, `^$`, cure)
+		p.run("acl allow User:ann "+line+root).want(2, `^$`, fix)
 	}
 	const resources = " --topic orders --topic more --group g --transactional-id w"
 	p.run("acl allow User:ann read write --dry-run"+resources+root).want(0, `(?s)READ +GROUP +g .*WRITE +TRANSACTIONAL_ID +w .*\n6 entries would be added\n$`, `^$`)

@@ -89,7 +89,7 @@ func TestStrayFoldersAndFreeSpaceAreShown(t *testing.T) {
 	p.Restart(1)
 	p.awaitSeries(1, `gregor_log_directory_stray_bytes\{directory=".+"\} 500$`)
 	p.awaitSeries(1, `gregor_log_directory_free_bytes\{directory=".+"\} [1-9]`)
-	p.settles("logdir list", 0, `online\nbroker 1: .* also has 500 B in 1 stray folder; delete .*/\*-stray `, `^$`)
+	p.settles("logdir list", 0, `online\nbroker 1: .* also has 500 B in 1 stray directory; delete .*/\*-stray `, `^$`)
 	p.settles("doctor", 1, `has set 500 B aside .*\[data-set-aside\]`, ``)
 	p.proxy.Inject(faultproxy.Fault{Key: kmsg.DescribeLogDirs, Change: func(_ kmsg.Request, resp kmsg.Response) {
 		resp.(*kmsg.DescribeLogDirsResponse).Dirs[0].UsableBytes = 0
@@ -111,13 +111,13 @@ func TestErrorsNameTheMissingACLs(t *testing.T) {
 	}
 	admin, ann := as("admin"), as("ann")
 	p.settles("group reset hidden t --to earliest --execute"+admin, 0, ``, ``)
-	for _, c := range []struct{ line, cure string }{
+	for _, c := range []struct{ line, fix string }{
 		{"group delete hidden", "delete --group GROUP"},
 		{"config set topic t retention.ms=86400000", "alter-configs --topic TOPIC"},
 		{"logdir list", "describe --cluster"},
 	} {
-		p.run(c.line+ann).want(1, `^$`, `_AUTHORIZATION_FAILED: the user needs .*'gregor acl allow User:NAME `+c.cure+`'\n$`)
-		p.run("acl allow User:ann "+strings.NewReplacer("GROUP", "hidden", "TOPIC", "t").Replace(c.cure)+admin).want(0, ``, ``)
+		p.run(c.line+ann).want(1, `^$`, `_AUTHORIZATION_FAILED: the user needs .*'gregor acl allow User:NAME `+c.fix+`'\n$`)
+		p.run("acl allow User:ann "+strings.NewReplacer("GROUP", "hidden", "TOPIC", "t").Replace(c.fix)+admin).want(0, ``, ``)
 		p.settles(c.line+ann, 0, ``, ``)
 	}
 	p.run("user create User:bob"+admin).want(2, `^$`, `only ACLs have the prefix User:.* write bob\n`)

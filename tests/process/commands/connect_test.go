@@ -56,7 +56,7 @@ func TestExitCodesOfTheProgram(t *testing.T) {
 	}
 }
 
-func TestConnectionErrorsNameTheCure(t *testing.T) {
+func TestConnectionErrorsNameTheFix(t *testing.T) {
 	t.Parallel()
 	plain := startProxied(t, rig.Options{Topics: []rig.Topic{{Name: "t", Partitions: 1}}})
 	secure := startProxied(t, rig.Options{TLS: true, Users: []rig.User{{Name: "ann", Password: "right"}}})

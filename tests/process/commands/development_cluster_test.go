@@ -87,7 +87,7 @@ func TestCommaInDataGetsAWarning(t *testing.T) {
 	data := t.TempDir() + "," + t.TempDir()
 	p := rig.Launch(t, "--data", data, "--listen", "127.0.0.1:0")
 	p.AwaitOutput("Kafka Server started")
-	p.AwaitOutput("The comma in " + data + " separates folders")
+	p.AwaitOutput("The comma in " + data + " separates directories")
 }
 
 func TestClusterStartsAlthoughItsRegistryPortWasTakenMeanwhile(t *testing.T) {

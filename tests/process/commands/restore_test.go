@@ -266,7 +266,7 @@ func TestRestoreAndCheckWithFaults(t *testing.T) {
 	c := startTiered(t, store, rig.Options{Topics: []rig.Topic{{Name: "lz4"}}})
 	c.awaitTopic(ids.RemoteMetadataTopic)
 	for line, want := range map[string]string{"restore": "name the store", "restore STORE --partitions 0": "from 1 to", "restore STORE --config remote.storage.enable=false": "stay in remote",
-		"check STORE folder": "either folders"} {
+		"check STORE directory": "either directories"} {
 		c.run(line).want(2, `^$`, want)
 	}
 	c.run("restore STORE/none").want(1, `^$`, `none`)

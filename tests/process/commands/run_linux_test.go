@@ -92,7 +92,7 @@ func TestRunNamesMistakes(t *testing.T) {
 		"--user alice true":           "a name and a password",
 		"--override no.such=1 true":   "no.such",
 		"--override listeners=x true": "the option listen",
-		"--override log.dir=x true":   "the temporary folder",
+		"--override log.dir=x true":   "the temporary directory",
 		"--override node.id=7 true":   "the option nodes",
 	} {
 		s := startShell(t, false, `"$0" run `+line)

@@ -134,12 +134,12 @@ func TestFounderWithLostVolumeJoins(t *testing.T) {
 	founder.AwaitOutput("waiting before it is formatted")
 	start(1)
 	start(2)
-	founder.AwaitOutput(`"foundsQuorum": true`)
+	founder.AwaitOutput(`"founds_quorum": true`)
 	lost := awaitVoters(t, at[4], [16]byte{})
 	founder.Kill()
 	again := start(0)
-	again.AwaitOutput("Formatting empty folders")
-	if !strings.Contains(again.Stdout.String(), `"foundsQuorum": false`) {
+	again.AwaitOutput("Formatting empty directories")
+	if !strings.Contains(again.Stdout.String(), `"founds_quorum": false`) {
 		t.Fatal(&again.Stdout)
 	}
 	awaitVoters(t, at[4], lost)

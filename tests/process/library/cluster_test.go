@@ -96,7 +96,7 @@ func TestEveryBrokerIsReadyOnReturn(t *testing.T) {
 	}
 }
 
-func TestImpossibleOptionsNameCauseAndCure(t *testing.T) {
+func TestImpossibleOptionsNameCauseAndFix(t *testing.T) {
 	type options = gregor.ClusterOptions
 	type props = map[string]string
 	occupied, err := net.Listen("tcp", "127.0.0.1:0")
@@ -119,7 +119,7 @@ func TestImpossibleOptionsNameCauseAndCure(t *testing.T) {
 		"listed twice":                    {Topics: []gregor.Topic{{Name: "a"}, {Name: "a"}}},
 		`cannot create topic "a b"`:       {Nodes: 3, TLS: true, Dir: unused, Topics: []gregor.Topic{{Name: "a b"}}},
 		"retention.mss":                   {Topics: []gregor.Topic{{Name: "a", Configs: props{"retention.mss": "1"}}}},
-		"lacks a name or a password":      {Users: []gregor.User{{Name: "alice"}}},
+		"is missing a name or a password": {Users: []gregor.User{{Name: "alice"}}},
 		"unknown Operation":               {ACLs: []gregor.ACL{{User: "a", Operation: "Reed", Resource: "Topic", Name: "a"}}},
 		"unknown Resource":                {ACLs: []gregor.ACL{{User: "a", Operation: "Read", Resource: "Any", Name: "a"}}},
 		"write host:port":                 {Listen: "9092"},

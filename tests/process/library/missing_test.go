@@ -105,7 +105,7 @@ func TestRemovedFilesComeBackFromAnotherReplica(t *testing.T) {
 		"last segments":               {"delete", false, []string{segment(30), segment(40)}, nil},
 		"all segments":                {"delete", false, []string{"orders-0/0*"}, nil},
 		"folder":                      {"delete", false, []string{"orders-0"}, nil},
-		"folder and checkpoints":      {"delete", false, []string{"orders-0", "*-checkpoint"}, nil},
+		"directory and checkpoints":   {"delete", false, []string{"orders-0", "*-checkpoint"}, nil},
 		"other segments on each":      {"delete", false, []string{segment(0), segment(30)}, []string{segment(10), segment(20)}},
 		"all but the segments' logs":  {"delete", false, []string{"orders-0/*index", "orders-0/*.snapshot", "orders-0/[a-z]*", "*-checkpoint"}, nil},
 	} {

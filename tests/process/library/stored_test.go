@@ -135,7 +135,7 @@ func TestFinderOfDamageStartsTheRepair(t *testing.T) {
 			if finder == "follower" {
 				reassign(t, cl, "orders", 1, 2, 3)
 				rig.Await(t, func() error {
-					return unless(bytes.Equal(firstSegment(dir, 3), good), "the new follower lacks the segment")
+					return unless(bytes.Equal(firstSegment(dir, 3), good), "the new follower is missing the segment")
 				})
 				return
 			}
@@ -177,6 +177,6 @@ func TestStartDeletesOnlyWhatWasDeletedOrMoved(t *testing.T) {
 	wantRecords(t, c.Addrs(), 3)
 	rig.Await(t, func() error { // the moved replica is first compared with its leader
 		all := inLogDir(dir, 1, "x-*")
-		return unless(!slices.ContainsFunc(all, func(name string) bool { return !strings.HasSuffix(name, "-delete") }), "folders: "+strings.Join(all, ", "))
+		return unless(!slices.ContainsFunc(all, func(name string) bool { return !strings.HasSuffix(name, "-delete") }), "directories: "+strings.Join(all, ", "))
 	})
 }

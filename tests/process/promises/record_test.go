@@ -20,7 +20,7 @@ import (
 	"github.com/gregorbroker/gregor/tests/rig/node"
 )
 
-var recordAs = flag.String("record", "", "add the data folders of this release to testdata/stored, under this `name`")
+var recordAs = flag.String("record", "", "add the data directories of this release to testdata/stored, under this `name`")
 
 // recording is the file NAME.json beside the archive NAME.zip.
 type recording struct {

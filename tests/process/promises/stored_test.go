@@ -49,7 +49,7 @@ func TestStoredDataOpensWhole(t *testing.T) {
 				n.checkAuditLog()
 			}
 			c, stop := n.start()
-			same(t, "the release that wrote the folder", n.Answers, c.describe(n.Clients, n.logins))
+			same(t, "the release that wrote the directory", n.Answers, c.describe(n.Clients, n.logins))
 			n.resume(c)
 			resumed := c.describe(n.Clients, n.logins)
 			kept := slices.DeleteFunc(withPrefix(resumed, "record "), func(line string) bool { return strings.Contains(line, `value="resumed`) })

@@ -117,7 +117,7 @@ func TestMistakesAreNamed(t *testing.T) {
 		change func(t *testing.T, s *node.Server) []string // returns the properties that are changed in the valid configuration
 		says   []string
 	}{
-		{"second node on the same folder", func(*testing.T, *node.Server) []string { return []string{"log.dirs=" + running.LogDir()} }, []string{running.LogDir()}},
+		{"second node on the same directory", func(*testing.T, *node.Server) []string { return []string{"log.dirs=" + running.LogDir()} }, []string{running.LogDir()}},
 		{"busy client port", func(t *testing.T, s *node.Server) []string {
 			l, err := loopback.Listen(t, s.Addr())
 			if err != nil {
@@ -126,13 +126,13 @@ func TestMistakesAreNamed(t *testing.T) {
 			t.Cleanup(func() { l.Close() })
 			return nil
 		}, []string{"PORT", "in use"}},
-		{"property that is no number", func(*testing.T, *node.Server) []string { return []string{"num.partitions=many"} }, []string{"num.partitions", "many"}},
+		{"property that is not a number", func(*testing.T, *node.Server) []string { return []string{"num.partitions=many"} }, []string{"num.partitions", "many"}},
 		{"property out of range", func(*testing.T, *node.Server) []string { return []string{"num.partitions=0"} }, []string{"num.partitions", "0"}},
-		{"folder of another node", func(*testing.T, *node.Server) []string { return []string{"node.id=7"} }, []string{"7", "1"}},
-		{"folder of another cluster", func(t *testing.T, s *node.Server) []string {
+		{"directory of another node", func(*testing.T, *node.Server) []string { return []string{"node.id=7"} }, []string{"7", "1"}},
+		{"directory of another cluster", func(t *testing.T, s *node.Server) []string {
 			return []string{"log.dirs=" + s.LogDir() + "," + foreignFolder(t, s)}
 		}, []string{foreignCluster, node.ClusterID}},
-		{"folder that is not formatted", func(t *testing.T, s *node.Server) []string {
+		{"directory that is not formatted", func(t *testing.T, s *node.Server) []string {
 			return []string{"log.dirs=" + filepath.Join(s.Dir(), "empty")}
 		}, []string{"format"}},
 	}

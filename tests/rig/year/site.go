@@ -147,7 +147,7 @@ func (s *site) companyCertificates() (folder string) {
 	s.must(certs.WriteCompany(s.path("certs")))
 	root := s.read("certs/ca.pem")
 	s.write("certs/ca.pem", s.read("certs/issuer.pem"))
-	s.wantRefusal(setup.Request{Rotate: setup.Authority, Certificates: s.path("certs")}, "lacks the root")
+	s.wantRefusal(setup.Request{Rotate: setup.Authority, Certificates: s.path("certs")}, "is missing the root")
 	s.write("certs/ca.pem", root)
 	return s.path("certs")
 }

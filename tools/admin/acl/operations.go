@@ -41,5 +41,5 @@ func ParseOperation(text string) (kmsg.ACLOperation, error) {
 			return op, nil
 		}
 	}
-	return 0, fmt.Errorf("%s is no operation: write one of %s", text, strings.Join(OperationWords(), ", "))
+	return 0, fmt.Errorf("%s is not an operation: write one of %s", text, strings.Join(OperationWords(), ", "))
 }

@@ -75,12 +75,12 @@ func (a *AuditSenders) Check(chains []*audit.NodeChain, isTrimmed bool) (warning
 			err = errors.Join(err, fmt.Errorf("%s does not send its audit log to this topic: "+
 				"set gregor.audit.log.file and gregor.audit.log.topic in its file", n.name()))
 		case a.lags(n):
-			err = errors.Join(err, fmt.Errorf("the topic lacks the entries %d to %d of %s: %s", n.Audit.Sent+1, n.Audit.Written,
+			err = errors.Join(err, fmt.Errorf("the topic is missing the entries %d to %d of %s: %s", n.Audit.Sent+1, n.Audit.Written,
 				n.name(), cmp.Or(n.Audit.Error, "no broker has acknowledged them yet")))
 		case stored == 0 && (isTrimmed || !n.isKnown()):
 			warnings = append(warnings, "the topic has no entry of "+n.name())
 		case stored < n.Audit.Written:
-			err = errors.Join(err, fmt.Errorf("the topic lacks the entries %d to %d of %s, although the node has sent them: "+
+			err = errors.Join(err, fmt.Errorf("the topic is missing the entries %d to %d of %s, although the node has sent them: "+
 				"keep the node's audit files", stored+1, n.Audit.Written, n.name()))
 		}
 	}

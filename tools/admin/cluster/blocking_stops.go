@@ -45,9 +45,9 @@ func blockingStops(state *placement, q *quorum.State) (warnings []string) {
 		first, _, _ := strings.Cut(err.Error(), "\n") // each broker gives the same refusal
 		warnings = append(warnings, "it is not known whether a stop would block writes: "+first)
 	}
-	single := blocked{cause: "only one replica, and will be unavailable while its broker is down", cure: "add replicas with 'gregor topic set-replicas'"}
-	tight := blocked{cause: "no more replicas than min.insync.replicas", cure: "add replicas with 'gregor topic set-replicas', or lower that setting"}
-	noSpace := blocked{cause: "replicas on full disks", cure: "make space, or run 'gregor cluster balance'"}
+	single := blocked{cause: "only one replica, and will be unavailable while its broker is down", fix: "add replicas with 'gregor topic set-replicas'"}
+	tight := blocked{cause: "no more replicas than min.insync.replicas", fix: "add replicas with 'gregor topic set-replicas', or lower that setting"}
+	noSpace := blocked{cause: "replicas on full disks", fix: "make space, or run 'gregor cluster balance'"}
 	for _, k := range moves.SortedKeys(state.Partitions) {
 		p := state.Partitions[k]
 		needed := min(state.minInSync[k.Topic], len(p.Replicas)) // the leader's own rule
@@ -65,7 +65,7 @@ func blockingStops(state *placement, q *quorum.State) (warnings []string) {
 	for _, b := range []blocked{single, tight, noSpace} {
 		if b.count > 0 {
 			warnings = append(warnings, fmt.Sprintf("%s %s: a stop of broker %s blocks writes, such as to %v; %s", human.Count(b.count, "partition has", "partitions have"),
-				b.cause, strings.ReplaceAll(human.Some(slices.Sorted(maps.Keys(b.brokers))), ", ", " or "), b.first, b.cure))
+				b.cause, strings.ReplaceAll(human.Some(slices.Sorted(maps.Keys(b.brokers))), ", ", " or "), b.first, b.fix))
 		}
 	}
 	return append(warnings, quorumStops(state.State, q)...)
@@ -73,10 +73,10 @@ func blockingStops(state *placement, q *quorum.State) (warnings []string) {
 
 // blocked counts the partitions that need certain brokers for the same cause.
 type blocked struct {
-	cause, cure string
-	count       int
-	first       moves.Key
-	brokers     map[int32]bool
+	cause, fix string
+	count      int
+	first      moves.Key
+	brokers    map[int32]bool
 }
 
 func (b *blocked) add(k moves.Key, brokers []int32) {

@@ -38,7 +38,7 @@ func CheckRemovable(ctx context.Context, cl *kgo.Client, id int32) error {
 			return fmt.Errorf("its replicas are not known, and --force would remove it nevertheless: %w", err)
 		}
 		if has := replicasOn(state, id); has.leaderless > 0 && !state.IsLive(id) {
-			refusal = fmt.Errorf("it has %v. %s no leader, and this broker may have records that the others lack. Start it; if it is lost, add --force, so that no election waits for it",
+			refusal = fmt.Errorf("it has %v. %s no leader, and this broker may have records that the others do not have. Start it; if it is lost, add --force, so that no election waits for it",
 				has, human.Count(has.leaderless, "partition has", "partitions have"))
 		} else if has.all > 0 {
 			stop := ""

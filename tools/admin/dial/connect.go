@@ -49,7 +49,7 @@ type connector struct {
 	told     sync.Map // addresses about which a notice was given
 }
 
-// dialError says why a connection has failed, with the cure.
+// dialError says why a connection has failed, with the fix.
 type dialError struct {
 	text  string
 	cause error // kgo decides by the cause whether it tries again
@@ -83,11 +83,11 @@ func (c *connector) notice(address, text string) {
 	}
 }
 
-func (c *connector) describe(address, problem, cure string) string {
+func (c *connector) describe(address, problem, fix string) string {
 	if slices.Contains(c.bootstrap, address) {
-		return fmt.Sprintf("%s: %s. %s", address, problem, cure)
+		return fmt.Sprintf("%s: %s. %s", address, problem, fix)
 	}
-	return fmt.Sprintf("a broker advertises %s: %s. %s. If the address is wrong, set advertised.listeners of the broker", address, problem, cure)
+	return fmt.Sprintf("a broker advertises %s: %s. %s. If the address is wrong, set advertised.listeners of the broker", address, problem, fix)
 }
 
 // dial is the dialer of kgo.
@@ -105,8 +105,8 @@ func (c *connector) dial(ctx context.Context, _, address string) (net.Conn, erro
 	if c.o.Notice != nil {
 		c.recheck(address)
 	}
-	problem, cure := Explain(ctx, &c.dialer, address, err)
-	return nil, dialError{c.describe(address, problem, cure), err}
+	problem, fix := Explain(ctx, &c.dialer, address, err)
+	return nil, dialError{c.describe(address, problem, fix), err}
 }
 
 // OnBrokerE2E implements kgo.HookBrokerE2E. A port that expects TLS or a login accepts a connection and then closes it.
@@ -124,8 +124,8 @@ func (c *connector) recheck(address string) {
 	time.AfterFunc(recheckDelay, func() {
 		g, err := c.greet(context.Background(), address)
 		if err != nil {
-			problem, cure := Explain(context.Background(), &c.dialer, address, err)
-			c.notice(address, c.describe(address, problem, cure))
+			problem, fix := Explain(context.Background(), &c.dialer, address, err)
+			c.notice(address, c.describe(address, problem, fix))
 			return // the entry stays, because one notice is enough
 		}
 		g.nc.Close()
@@ -134,7 +134,7 @@ func (c *connector) recheck(address string) {
 }
 
 // check returns as soon as one bootstrap address serves this client. Otherwise its error has one line with the
-// causes and their cures.
+// causes and their fixes.
 func (c *connector) check(ctx context.Context) (*greeting, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -182,7 +182,7 @@ func (c *connector) check(ctx context.Context) (*greeting, error) {
 	return nil, errors.New(strings.Join(texts, "; "))
 }
 
-// checkAddress greets an address. If it does not serve this client, checkAddress returns why, with the cure.
+// checkAddress greets an address. If it does not serve this client, checkAddress returns why, with the fix.
 func (c *connector) checkAddress(ctx context.Context, address string) (*greeting, string) {
 	if c.o.NoticesSlowGreeting {
 		defer c.noticeIfSlow(address).Stop()
@@ -191,8 +191,8 @@ func (c *connector) checkAddress(ctx context.Context, address string) (*greeting
 	if err == nil {
 		return g, ""
 	}
-	problem, cure := Explain(ctx, &c.dialer, address, err)
-	return nil, problem + ". " + cure
+	problem, fix := Explain(ctx, &c.dialer, address, err)
+	return nil, problem + ". " + fix
 }
 
 // greeting is an open connection to an address that serves this client.

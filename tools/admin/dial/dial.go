@@ -31,7 +31,7 @@ type Options struct {
 // Cluster is a cluster that has answered. It is safe for concurrent use.
 type Cluster struct{ connector *connector }
 
-// Check connects to a cluster, so that a wrong address or password is an error at once, with its cure. It also looks
+// Check connects to a cluster, so that a wrong address or password is an error at once, with its fix. It also looks
 // for the active controller: without one, the clients fail where they would wait for it.
 func Check(ctx context.Context, d *conn.Dialer, bootstrap []string, o Options) (*Cluster, error) {
 	c := newConnector(d, bootstrap, o)

@@ -26,7 +26,7 @@ import (
 // to the error.
 var ErrAccepted = errors.New("")
 
-const firewallCure = "Look for a firewall between here and the broker, or a broker that hangs"
+const firewallFix = "Look for a firewall between here and the broker, or a broker that hangs"
 
 var errControllerPort = errors.New("this is the port of a controller, which serves no clients")
 
@@ -35,7 +35,7 @@ func isController(versions *kmsg.ApiVersionsResponse) bool { return admin.Serves
 
 // Explain returns the reason why a connection to an address has failed with err, and a remedy. It may connect again,
 // to find out what the port expects.
-func Explain(ctx context.Context, d *conn.Dialer, address string, err error) (problem, cure string) {
+func Explain(ctx context.Context, d *conn.Dialer, address string, err error) (problem, fix string) {
 	host, port, _ := net.SplitHostPort(address)
 	var dns *net.DNSError
 	var dial *net.OpError
@@ -48,9 +48,9 @@ func Explain(ctx context.Context, d *conn.Dialer, address string, err error) (pr
 	}
 	switch {
 	case errors.As(err, &identity):
-		return identity.Problem, identity.Cure
+		return identity.Problem, identity.Fix
 	case errors.Is(err, errHangs):
-		return errHangs.Err.Error(), firewallCure
+		return errHangs.Err.Error(), firewallFix
 	case errors.Is(err, errControllerPort), errors.Is(err, kerr.UnsupportedVersion) && answersAsController(ctx, d, address):
 		return errControllerPort.Error(), "Use the port of a broker, which is in its advertised.listeners"
 	case errors.As(err, &dns):
@@ -60,7 +60,7 @@ func Explain(ctx context.Context, d *conn.Dialer, address string, err error) (pr
 	case neterr.Is(err, syscall.EHOSTUNREACH), neterr.Is(err, syscall.ENETUNREACH):
 		return "there is no route to this address", "Use an address that this machine can reach"
 	case errors.As(err, &dial) && dial.Op == "dial" && dial.Timeout():
-		return fmt.Sprintf("there is no answer within %v", d.Timeout), firewallCure
+		return fmt.Sprintf("there is no answer within %v", d.Timeout), firewallFix
 	case usesTLS && speaksPlaintext(ctx, d, address):
 		return "the client uses TLS, but the port is plaintext", "Set security.protocol=PLAINTEXT or SASL_PLAINTEXT in the client's properties"
 	case !usesTLS && speaksTLS(ctx, d, address):
@@ -78,10 +78,10 @@ func Explain(ctx context.Context, d *conn.Dialer, address string, err error) (pr
 		return fmt.Sprintf("the port accepts connections, but does not answer within %v", d.Timeout),
 			"Correct the port if this is not a Kafka broker; otherwise read the broker's log"
 	case errors.As(err, &slow) && slow.Timeout(), errors.Is(err, context.DeadlineExceeded):
-		return fmt.Sprintf("there is no answer within %v", d.Timeout), firewallCure
+		return fmt.Sprintf("there is no answer within %v", d.Timeout), firewallFix
 	}
-	if problem, cure = explainTLS(host, err); problem != "" {
-		return problem, cure
+	if problem, fix = explainTLS(host, err); problem != "" {
+		return problem, fix
 	}
 	if mechanisms := mechanisms(ctx, d, address); len(mechanisms) > 0 {
 		return "the broker requires SASL authentication, but the client has no credentials",
@@ -98,7 +98,7 @@ func Explain(ctx context.Context, d *conn.Dialer, address string, err error) (pr
 }
 
 // explainTLS does the same as Explain for certificate errors. For other errors it returns "".
-func explainTLS(host string, err error) (problem, cure string) {
+func explainTLS(host string, err error) (problem, fix string) {
 	var unknown x509.UnknownAuthorityError
 	var name x509.HostnameError
 	var invalid x509.CertificateInvalidError

@@ -12,7 +12,7 @@ import (
 // maxSkew is the maximum difference between two clocks. A larger difference is reported.
 const maxSkew = 5 * time.Second
 
-const clocksCure = "Synchronize the clocks with NTP"
+const clocksFix = "Synchronize the clocks with NTP"
 
 // ownClock compares the time of the active controller with the clock of this machine. The request was sent at the local time
 // `began`, and the response has just arrived.
@@ -20,7 +20,7 @@ func (r *Report) ownClock(controller int32, theirs, began time.Time) {
 	skew := max(began.Sub(theirs), time.Until(theirs))
 	if skew > maxSkew {
 		problem := fmt.Sprintf("its clock differs from this machine's by %v", skew.Round(time.Second))
-		r.addAt(ClocksDiffer, atNode("controller", controller), problem, clocksCure)
+		r.addAt(ClocksDiffer, atNode("controller", controller), problem, clocksFix)
 	}
 }
 
@@ -37,6 +37,6 @@ func (r *Report) nodeClocks(controller int32, d extensions.ClockDifferences) {
 			direction = "behind"
 		}
 		problem := fmt.Sprintf("its clock is %v %s that of %s", ahead.Abs().Round(time.Second), direction, reference)
-		r.addAt(ClocksDiffer, atNode("node", id), problem, clocksCure)
+		r.addAt(ClocksDiffer, atNode("node", id), problem, clocksFix)
 	}
 }

@@ -53,9 +53,9 @@ func (r diskChecks) run(ctx context.Context) {
 	for i, d := range resp.Dirs {
 		free := freeText(d.UsableBytes, d.TotalBytes)
 		if s := strays[i]; s.Bytes > 0 {
-			free += fmt.Sprintf(", and the unused folders *-stray have %s", human.Bytes(s.Bytes))
+			free += fmt.Sprintf(", and the unused directories *-stray have %s", human.Bytes(s.Bytes))
 			r.addAt(DataSetAside, where, fmt.Sprintf("it has set %s aside in %s/*-stray, which may be the last copy of records", human.Bytes(s.Bytes), d.Dir),
-				"The broker's log says why. If the topics in the folders' names lack no records, delete the folders; otherwise see 'Stray folders' in docs/reference/recovery.md")
+				"The broker's log says why. If the topics in the directories' names have all their records, delete the directories; otherwise see 'Stray directories' in docs/reference/recovery.md")
 		}
 		switch {
 		case d.ErrorCode == kerr.KafkaStorageError.Code:
@@ -127,13 +127,13 @@ func (r diskChecks) missingRecords(where location, d *kmsg.DescribeLogDirsRespon
 				"Otherwise stop the broker, run 'gregor check' on that directory, and see 'Damaged files' in docs/reference/recovery.md")
 	}
 	if list := byFinal[false]; list != nil {
-		r.addAt(RecordsMissing, where, fmt.Sprintf("segment files in %s were removed or shortened, so it lacks %s", d.Dir, name(list)),
+		r.addAt(RecordsMissing, where, fmt.Sprintf("segment files in %s were removed or shortened, so it is missing %s", d.Dir, name(list)),
 			"The broker copies them from an online replica that has them. "+
 				"If that fails, stop the broker, run 'gregor check' on that directory, and see 'Missing files' in docs/reference/recovery.md")
 	}
 	if list := byFinal[true]; list != nil {
 		r.addAt(RecordsMissing, where, fmt.Sprintf("files were removed or replaced, and it continued without %s",
 			name(list)),
-			fmt.Sprintf("Write the records again from their source or from stray folders of other brokers, then delete %s/%s", d.Dir, logdir.LossFile))
+			fmt.Sprintf("Write the records again from their source or from stray directories of other brokers, then delete %s/%s", d.Dir, logdir.LossFile))
 	}
 }

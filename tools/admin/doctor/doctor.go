@@ -137,7 +137,7 @@ var allStates = []State{
 type Finding struct {
 	Where   string `json:"where"`
 	Problem string `json:"problem"`
-	Cure    string `json:"cure"`
+	Fix     string `json:"cure"`
 	State   State  `json:"state"`
 	// PartOf is the Where of a finding about a rack that includes this finding.
 	PartOf string `json:"partOf,omitempty"`
@@ -150,7 +150,7 @@ type Finding struct {
 }
 
 func (f Finding) String() string {
-	return human.Text(fmt.Sprintf("%s: %s. %s. [%s]", f.Where, f.Problem, f.Cure, f.State))
+	return human.Text(fmt.Sprintf("%s: %s. %s. [%s]", f.Where, f.Problem, f.Fix, f.State))
 }
 
 // Report is the result of an examination.
@@ -210,8 +210,8 @@ func (r *Report) skip(check, reason string) {
 	}
 }
 
-func (r *Report) add(state State, where, problem, cure string, nodes ...int32) {
-	r.addFinding(Finding{Where: where, Problem: problem, Cure: cure, State: state}, nodes)
+func (r *Report) add(state State, where, problem, fix string, nodes ...int32) {
+	r.addFinding(Finding{Where: where, Problem: problem, Fix: fix, State: state}, nodes)
 }
 
 func (r *Report) addFinding(f Finding, blamed []int32) {

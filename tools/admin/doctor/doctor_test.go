@@ -129,7 +129,7 @@ func TestErrorsOfOtherLayers(t *testing.T) {
 		"no answer within 1s":                 context.DeadlineExceeded,
 		"something else":                      errors.New("something else"),
 	} {
-		if problem, cure := dial.Explain(context.Background(), d, "127.0.0.1:1", err); !strings.Contains(problem, want) || cure == "" {
+		if problem, fix := dial.Explain(context.Background(), d, "127.0.0.1:1", err); !strings.Contains(problem, want) || fix == "" {
 			t.Errorf("%v: %q, want %q", err, problem, want)
 		}
 	}

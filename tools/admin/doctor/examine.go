@@ -129,8 +129,8 @@ func (e *examination) visitBootstrap(ctx context.Context) {
 }
 
 func (r *Report) noConnection(ctx context.Context, d *conn.Dialer, address string, err error) {
-	problem, cure := dial.Explain(ctx, d, address, err)
-	r.add(NoConnection, address, problem, cure)
+	problem, fix := dial.Explain(ctx, d, address, err)
+	r.add(NoConnection, address, problem, fix)
 	r.markTimeout(address, err)
 }
 
@@ -203,14 +203,14 @@ func (r *Report) visitBroker(ctx context.Context, patient *conn.Dialer, first *v
 	}
 	v, err := connect(ctx, d, address)
 	if err != nil {
-		problem, cure := dial.Explain(ctx, d, address, err)
+		problem, fix := dial.Explain(ctx, d, address, err)
 		if local(b.Host) && !local(host(first.nc)) {
-			problem, cure = "on a client, this address points to the client's own machine",
+			problem, fix = "on a client, this address points to the client's own machine",
 				"Set advertised.listeners of the broker to a name that clients can resolve"
 		} else {
-			cure += ". If the address is wrong, set advertised.listeners of the broker"
+			fix += ". If the address is wrong, set advertised.listeners of the broker"
 		}
-		r.addAt(AdvertisedAddress, where, problem, cure)
+		r.addAt(AdvertisedAddress, where, problem, fix)
 		r.markTimeout(address, err)
 		r.setSubject(b.NodeID)
 		return nil

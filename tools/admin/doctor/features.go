@@ -9,7 +9,7 @@ import (
 	"github.com/gregorbroker/gregor/tools/admin"
 )
 
-const tooNewCure = "Before you switch a node, get a newer gregor or lower the level (kafka-features.sh downgrade). " +
+const tooNewFix = "Before you switch a node, get a newer gregor or lower the level (kafka-features.sh downgrade). " +
 	"Or copy the cluster with 'gregor mirror'"
 
 // tooNewLevels describes the levels at which a node with this release cannot join. A newer broker at older levels is
@@ -30,7 +30,7 @@ func (v *visit) tooNewLevels(ctx context.Context) (problems []string, _ error) {
 func (e *examination) featureLevels(ctx context.Context) {
 	if problems, err := e.first.tooNewLevels(ctx); e.answered("feature levels", err) {
 		for _, problem := range problems {
-			e.add(FeatureTooNew, "cluster", problem, tooNewCure)
+			e.add(FeatureTooNew, "cluster", problem, tooNewFix)
 		}
 	}
 }

@@ -18,11 +18,11 @@ func (r *Report) conflicts(where string, tags *kmsg.Tags) {
 
 func (r *Report) addConflicts(where location, lines []string) {
 	for _, line := range lines {
-		cure := records.ConflictsCure
+		fix := records.ConflictsFix
 		if strings.Contains(line, records.SecondQuorum) {
-			cure = records.SecondQuorumCure
+			fix = records.SecondQuorumFix
 		}
-		r.addAt(HistoriesDiffer, where, line, cure)
+		r.addAt(HistoriesDiffer, where, line, fix)
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// oldControllerReturns puts an old copy of the controller's metadata back, and then follows the cure.
+// oldControllerReturns puts an old copy of the controller's metadata back, and then follows the fix.
 func oldControllerReturns(p *examined) {
 	dir, backup := p.TempDir(), p.TempDir()
 	p.start(gregortest.ClusterOptions{Nodes: 1, Controllers: 1, Dir: dir, Properties: map[string]string{"gregor.http.listener": "127.0.0.1:0"}})

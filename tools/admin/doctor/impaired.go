@@ -35,7 +35,7 @@ func (r nodeChecks) impaired(ctx context.Context, brokers []*visit, known []exte
 			continue
 		}
 		named[i.Broker] = true
-		r.addAt(BrokerImpaired, atNode("broker", i.Broker), i.Problem(), i.Cure())
+		r.addAt(BrokerImpaired, atNode("broker", i.Broker), i.Problem(), i.Fix())
 		if i.Stalls || i.IsSlow() {
 			_, isAvoided := extensions.ImpairmentOf(known, i.Broker)
 			r.markSlowBroker(int32(i.Broker), i.IsOnlySlow() && i.Slow.Part != extensions.SlowLink && !isAvoided)

@@ -112,7 +112,7 @@ func (r nodeChecks) bootstrapServers() {
 	if len(r.controllerIDs) == 0 {
 		return
 	}
-	const cure = "List all voters there; 'gregor quorum' shows them"
+	const fix = "List all voters there; 'gregor quorum' shows them"
 	var incomplete groups[string]
 	for _, n := range r.nodes {
 		var lacking []string
@@ -134,10 +134,10 @@ func (r nodeChecks) bootstrapServers() {
 			incomplete.add(strings.Join(lacking, ", "), nameOf(n))
 		default:
 			r.addAt(SettingsDiffer, locationOf(n),
-				"no address in its controller.quorum.bootstrap.servers leads to a voter, so it may not find the next active controller", cure)
+				"no address in its controller.quorum.bootstrap.servers leads to a voter, so it may not find the next active controller", fix)
 		}
 	}
 	for _, lacking := range incomplete.keys {
-		r.note(nameList(incomplete.names[lacking]), "controller.quorum.bootstrap.servers lacks "+lacking, cure)
+		r.note(nameList(incomplete.names[lacking]), "controller.quorum.bootstrap.servers is missing "+lacking, fix)
 	}
 }

@@ -38,8 +38,8 @@ func (e *examination) explainRemovedBrokers(context.Context) {
 	}
 	for i, f := range e.Findings {
 		if f.State == NoConnection && slices.Contains(e.bootstrap, f.Where) && !isAdvertised(f.Where) {
-			e.Findings[i].Cure = "No broker of the cluster advertises this address: correct bootstrap.servers. " +
-				"If the broker was removed, 'gregor init FOLDER --remove HOST' updates the clients' files"
+			e.Findings[i].Fix = "No broker of the cluster advertises this address: correct bootstrap.servers. " +
+				"If the broker was removed, 'gregor init DIR --remove HOST' updates the clients' files"
 		}
 	}
 }

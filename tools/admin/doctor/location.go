@@ -31,7 +31,7 @@ func (l location) advertising(address string) location {
 
 // addAt is add for a finding on some nodes.
 func (r *Report) addAt(state State, where location, problem, fix string, blamed ...int32) {
-	r.addFinding(Finding{Where: where.name, Problem: problem, Cure: fix, State: state, at: &where}, blamed)
+	r.addFinding(Finding{Where: where.name, Problem: problem, Fix: fix, State: state, at: &where}, blamed)
 }
 
 // About returns the findings that are on a node, or blame it.

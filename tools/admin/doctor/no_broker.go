@@ -77,7 +77,7 @@ func (r *controllerChecks) report() {
 	mayMissLeader := controllersRefuse(r.nodes) || len(r.unreported()) > 0
 	var voters []ids.NodeID
 	switch {
-	case r.has(HistoriesDiffer): // its cure comes first
+	case r.has(HistoriesDiffer): // its fix comes first
 	case active >= 0:
 		voters = r.nodes[active].Members.Voters
 		r.workingQuorum(r.nodes[active])
@@ -88,7 +88,7 @@ func (r *controllerChecks) report() {
 	case knowsLeader && mayMissLeader:
 		r.skip("the quorum", "the active controller sent no report; give doctor the addresses of all controllers")
 	case len(r.nodes) == 0:
-		r.note("controllers", "no controller at the given addresses is active", "Give doctor the addresses of all controllers. "+lostQuorumCure)
+		r.note("controllers", "no controller at the given addresses is active", "Give doctor the addresses of all controllers. "+lostQuorumFix)
 	default:
 		r.noController(nil, nil)
 		r.note("controllers", "doctor has an answer from "+r.answering(), "Check the other controllers first")

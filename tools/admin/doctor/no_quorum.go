@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-const lostQuorumCure = `If most controllers have lost their disks or addresses, ` +
+const lostQuorumFix = `If most controllers have lost their disks or addresses, ` +
 	`run gregor quorum recover (see "Disaster recovery" in the guide)`
 
 // findController looks for a broker that reaches the active controller. It opens its own connection, because a broker without
@@ -56,11 +56,11 @@ func (r *Report) noController(err error, controllers []string) {
 	if err != nil && !errors.Is(err, context.DeadlineExceeded) {
 		problem += fmt.Sprintf(" (%v)", err)
 	}
-	cure := "Start a majority of the controllers"
+	fix := "Start a majority of the controllers"
 	if len(controllers) > 0 {
-		cure += " (" + strings.Join(controllers, ", ") + ")"
+		fix += " (" + strings.Join(controllers, ", ") + ")"
 	}
-	r.add(NoController, "controllers", problem, cure+", which the quorum needs, and read their logs. "+lostQuorumCure)
+	r.add(NoController, "controllers", problem, fix+", which the quorum needs, and read their logs. "+lostQuorumFix)
 }
 
 // nameDownControllers adds the controllers that no node reaches to the finding about a missing quorum.
@@ -81,7 +81,7 @@ func (r nodeChecks) nameDownControllers() {
 	}
 }
 
-// blameRefusals replaces the cure of a missing quorum. Controllers that refuse a connection are running and have their
+// blameRefusals replaces the fix of a missing quorum. Controllers that refuse a connection are running and have their
 // disks, so a recovery would only lose metadata.
 func (r nodeChecks) blameRefusals() {
 	if !controllersRefuse(r.nodes) {
@@ -89,7 +89,7 @@ func (r nodeChecks) blameRefusals() {
 	}
 	for i, f := range r.Findings {
 		if f.State == NoController {
-			r.Findings[i].Cure = "Controllers are running, but the nodes reject each other's connections: " +
+			r.Findings[i].Fix = "Controllers are running, but the nodes reject each other's connections: " +
 				"fix the findings about certificates and refused nodes"
 		}
 	}

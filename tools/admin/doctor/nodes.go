@@ -191,7 +191,7 @@ type nodeChecks struct {
 func (r nodeChecks) fallbacks() {
 	for _, n := range r.nodes {
 		for _, f := range n.Fallbacks {
-			r.note(nameOf(n), f.Effect+": "+oneLine(f.Error), f.Cure)
+			r.note(nameOf(n), f.Effect+": "+oneLine(f.Error), f.Fix)
 		}
 	}
 }
@@ -207,7 +207,7 @@ func (r nodeChecks) stalledWork(isDown bool) {
 				r.note(nameOf(n), problem, "Fix the findings first")
 				continue
 			}
-			r.addAt(WorkStalled, locationOf(n), problem, w.Cure)
+			r.addAt(WorkStalled, locationOf(n), problem, w.Fix)
 			if w.NeedsCluster {
 				r.setSubject(int32(n.Node))
 			}

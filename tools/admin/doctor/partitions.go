@@ -29,8 +29,8 @@ func (a *affected) add(topic string, brokers []int32) {
 	}
 }
 
-// report adds a finding if a partition is affected. The problem has a %s for the partitions; the brokers follow the cure.
-func (a *affected) report(r *Report, state State, problem, cure string) {
+// report adds a finding if a partition is affected. The problem has a %s for the partitions; the brokers follow the fix.
+func (a *affected) report(r *Report, state State, problem, fix string) {
 	total := 0
 	for _, n := range a.topics {
 		total += n
@@ -38,12 +38,12 @@ func (a *affected) report(r *Report, state State, problem, cure string) {
 	if total > 0 {
 		partitions := fmt.Sprintf("%s (%s)", human.Count(total, "partition", "partitions"), firstOf(slices.Sorted(maps.Keys(a.topics))))
 		brokers := slices.Sorted(maps.Keys(a.brokers))
-		r.add(state, "partitions", fmt.Sprintf(problem, partitions), cure+": "+human.Some(brokers), brokers...)
+		r.add(state, "partitions", fmt.Sprintf(problem, partitions), fix+": "+human.Some(brokers), brokers...)
 	}
 }
 
-// catchUpCure returns the cure for replicas that are not in sync.
-func (a *affected) catchUpCure(running []int32) string {
+// catchUpFix returns the fix for replicas that are not in sync.
+func (a *affected) catchUpFix(running []int32) string {
 	switch down := without(slices.Sorted(maps.Keys(a.brokers)), running); len(down) {
 	case 0:
 		return "Wait until these running brokers have caught up, or read their logs"
@@ -116,10 +116,10 @@ func (r *Report) partitions(ctx context.Context, v *visit, adding moves) {
 		"The active controller's log says what blocks the election. If this persists, "+
 			"'gregor cluster elect-leaders --unclean' "+
 			"elects one of the replicas, and may lose records. They are on these brokers")
-	behind.report(r, UnderReplicated, "not all replicas are in sync in %s", behind.catchUpCure(running))
+	behind.report(r, UnderReplicated, "not all replicas are in sync in %s", behind.catchUpFix(running))
 	removed.report(r, UnderReplicated, "replicas of %s are on brokers that are not registered", "Replace them with 'gregor cluster drain ID --execute', or start new brokers with these ids")
 	refusing.report(r, UnderMinISR, "producers with acks=all get NOT_ENOUGH_REPLICAS from %s",
-		"Lower min.insync.replicas only if records may be lost. "+refusing.catchUpCure(running))
+		"Lower min.insync.replicas only if records may be lost. "+refusing.catchUpFix(running))
 	stuck.report(r, MoveStuck, "the reassignment of %s cannot finish, because a new replica is offline",
 		"Cancel it with 'gregor cluster moves TOPIC --cancel', or start or repair these brokers")
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/gregorbroker/gregor/tools/human"
 )
 
-const cutCure = "Repair the network between the racks: its routes and firewalls"
+const cutFix = "Repair the network between the racks: its routes and firewalls"
 
 // rackOutages is a check that finds the common cause of the findings about all brokers of a rack.
 func (e *examination) rackOutages(ctx context.Context) {
@@ -51,7 +51,7 @@ func (e *examination) absentRack(ctx context.Context, rack string, brokers []mem
 	}
 	all := fmt.Sprintf("its %d brokers (%s)", len(brokers), human.Some(numbers))
 	f := Finding{State: RackDown, Where: "rack " + rack, Problem: all + " are down",
-		Cure: "Start them, or repair the rack's power or network; until then, stop no node of another rack"}
+		Fix: "Start them, or repair the rack's power or network; until then, stop no node of another rack"}
 	unfenced := slices.IndexFunc(e.Findings, func(f Finding) bool {
 		id, ok := e.subjects[f]
 		return ok && f.State == AdvertisedAddress && slices.Contains(numbers, id)
@@ -60,9 +60,9 @@ func (e *examination) absentRack(ctx context.Context, rack string, brokers []mem
 	case unfenced >= 0:
 		example := e.Findings[unfenced]
 		f.Problem = fmt.Sprintf("this client fails to connect to %s; for example, %s: %s", all, example.Where, example.Problem)
-		f.Cure = example.Cure
+		f.Fix = example.Fix
 	case e.mostAnswer(ctx, brokers):
-		f.State, f.Cure = RackCut, cutCure
+		f.State, f.Fix = RackCut, cutFix
 		f.Problem = all + " are running, but fenced, because they cannot reach the active controller"
 		if other := e.racks[e.activeController]; other != "" {
 			f.Problem += " in rack " + other
@@ -123,7 +123,7 @@ func (e *examination) cutRacks(racks map[string][]member) {
 		}
 		slices.Sort(others)
 		problem := "connections fail between its brokers and those of rack " + strings.Join(others, " and of rack ")
-		e.addOutage(Finding{State: RackCut, Where: "rack " + rack, Problem: problem, Cure: cutCure}, append(others, rack)...)
+		e.addOutage(Finding{State: RackCut, Where: "rack " + rack, Problem: problem, Fix: cutFix}, append(others, rack)...)
 	}
 }
 
@@ -197,7 +197,7 @@ func (e *examination) addOutage(outage Finding, racks ...string) {
 			e.Nodes[e.Findings[i]] = e.Nodes[f]
 		}
 	}
-	e.add(outage.State, outage.Where, outage.Problem, outage.Cure, nodes...)
+	e.add(outage.State, outage.Where, outage.Problem, outage.Fix, nodes...)
 }
 
 // votersIn returns the voters in some racks. A controller that is down cannot name its rack, so it may be in an absent one.

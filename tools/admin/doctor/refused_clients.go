@@ -45,7 +45,7 @@ func (r *Report) noteRefused(nodes string, byNode []extensions.RefusedClients) {
 	}
 	problem := fmt.Sprintf("%s (%s, %s on listener %s of %s); for example, %s",
 		first.Problem, first.Reason, human.Count(int(count), "time", "times"), first.Listener, nodes, example)
-	r.note("clients at "+nameList(addresses.keys), problem, first.Cure)
+	r.note("clients at "+nameList(addresses.keys), problem, first.Fix)
 	r.HasWarning = r.HasWarning || first.IsHarmful
 }
 

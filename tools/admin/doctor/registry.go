@@ -70,13 +70,13 @@ func (r *Report) registryHealth(health map[int32]extensions.RegistryHealth) {
 	}
 	for _, f := range found {
 		where := location{"the schema registry of broker " + human.Some(having[f]), having[f]}
-		r.addAt(f.State, where, f.Problem, f.Cure)
+		r.addAt(f.State, where, f.Problem, f.Fix)
 	}
 }
 
 func registryProblems(h extensions.RegistryHealth) (out []Finding) {
-	add := func(state State, problem, cure string) {
-		out = append(out, Finding{State: state, Problem: strings.TrimSuffix(problem, "."), Cure: cure})
+	add := func(state State, problem, fix string) {
+		out = append(out, Finding{State: state, Problem: strings.TrimSuffix(problem, "."), Fix: fix})
 	}
 	if h.Unreadable != "" {
 		add(RegistryBehind, "it cannot read _schemas to its end, so it refuses changes and does not know new ids: "+h.Unreadable,
@@ -92,7 +92,7 @@ func registryProblems(h extensions.RegistryHealth) (out []Finding) {
 	}
 	if h.LostID != 0 {
 		add(SchemasLost,
-			fmt.Sprintf("_schemas lacks ids up to %d that were assigned, so their records cannot be decoded", h.LostID),
+			fmt.Sprintf("_schemas is missing ids up to %d that were assigned, so their records cannot be decoded", h.LostID),
 			"Undelete or restore that topic, or import the schemas with their ids")
 	}
 	return out

@@ -32,7 +32,7 @@ func schemasAreLost(p *examined) {
 		Properties: map[string]string{"offsets.topic.replication.factor": "3"}})
 	p.has("The topic _schemas needs 3 brokers", RegistryCannotWrite, NoOffsetsTopic)
 	p.must(setClusterDefault(p, "gregor.registry.highest.id=7"))
-	p.has("lacks ids up to 7", SchemasLost, RegistryCannotWrite, NoOffsetsTopic)
+	p.has("is missing ids up to 7", SchemasLost, RegistryCannotWrite, NoOffsetsTopic)
 }
 
 func setClusterDefault(p *examined, setting string) error {

@@ -158,7 +158,7 @@ func (r *Report) tieredReplicas(ctx context.Context, v *visit, own []ids.TopicPa
 			"which are neither on disk nor in a known remote segment",
 			missing, partitionNames(gaps))
 		r.addAt(RemoteGap, where, problem, "If another replica is complete and in sync, stop this broker, "+
-			"move the partition's folder out of its log directory, and start the broker. "+
+			"move the partition's directory out of its log directory, and start the broker. "+
 			"Otherwise find the offsets with gregor check --store, and recover them with gregor restore")
 	}
 	if hidden != nil {

@@ -89,15 +89,15 @@ func (r *Report) reportShortage(s shortage, topics []string) {
 	for _, topic := range topics[:min(len(topics), maxCommands)] {
 		commands = append(commands, fmt.Sprintf("'gregor topic set-replicas %s %d --execute'", topic, s.wanted))
 	}
-	cure := "Run " + strings.Join(commands, ", ")
+	fix := "Run " + strings.Join(commands, ", ")
 	if len(topics) > maxCommands {
-		cure += ", and the same for the others in 'gregor topic list'"
+		fix += ", and the same for the others in 'gregor topic list'"
 	}
 	problem := fmt.Sprintf("%s has %s, and could have %d", subject, human.Count(s.has, "replica", "replicas"), s.wanted)
 	if s.reason == "" {
-		r.note(where, problem, cure+" unless this is intended")
+		r.note(where, problem, fix+" unless this is intended")
 	} else {
-		r.add(FewReplicas, where, problem+s.reason, cure+s.ifWanted)
+		r.add(FewReplicas, where, problem+s.reason, fix+s.ifWanted)
 		r.setTopics(topics)
 	}
 }

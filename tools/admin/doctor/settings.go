@@ -56,7 +56,7 @@ const permissionsDiffer = "a user's permissions depend on the node that gets the
 var comparisons = []comparison{
 	{allNodes, everywhere, permissionsDiffer, append(names(prop.AuthorizerClassName, prop.GregorACLGroupsClaim), allowEveryone)},
 	{allNodes, withinRoles, permissionsDiffer, []string{superUsers}},
-	{allNodes, onControllers, "the audit log lacks the entries of some nodes", names(prop.GregorAuditLogFile, prop.GregorAuditLogTopic)},
+	{allNodes, onControllers, "the audit log is missing the entries of some nodes", names(prop.GregorAuditLogFile, prop.GregorAuditLogTopic)},
 	{allNodes, withinRoles, "durability depends on which node creates or leads a topic",
 		names(prop.DefaultReplicationFactor, prop.MinInsyncReplicas)},
 	{controllerRole, withinRoles, "the cluster's behaviour changes with the active controller",
@@ -173,11 +173,11 @@ func (r nodeChecks) overrides() {
 		if isMinInSync { // the controller refuses to remove it
 			command = fmt.Sprintf("set %s %s=%s", o.resource, o.Key, o.FileValue)
 		}
-		cure := fmt.Sprintf("Run 'gregor config %s' if the file is right, or else correct the file", command)
+		fix := fmt.Sprintf("Run 'gregor config %s' if the file is right, or else correct the file", command)
 		if isMinInSync && number(o.Value) < number(o.FileValue) {
-			r.addAt(SettingOverridden, where, problem+"; so fewer replicas acknowledge acks=all than the file demands", cure)
+			r.addAt(SettingOverridden, where, problem+"; so fewer replicas acknowledge acks=all than the file demands", fix)
 		} else {
-			r.note(where.name, problem, cure)
+			r.note(where.name, problem, fix)
 		}
 	}
 }

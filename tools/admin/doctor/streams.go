@@ -83,7 +83,7 @@ func (r *Report) notReady(ctx context.Context, v *visit, groups []*group.Streams
 	}
 	for _, g := range groups {
 		for _, p := range g.Problems(counts) {
-			r.add(StreamsNotReady, "streams group "+g.Group, "it is not ready, so it processes nothing: "+p.Problem, p.Cure)
+			r.add(StreamsNotReady, "streams group "+g.Group, "it is not ready, so it processes nothing: "+p.Problem, p.Fix)
 		}
 	}
 }

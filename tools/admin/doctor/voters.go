@@ -90,21 +90,21 @@ func (r nodeChecks) duplicates() {
 // addDuplicate keeps one finding for each id, and prefers the one with addresses.
 func (r *Report) addDuplicate(d extensions.Duplicate) {
 	where := atNode("node", d.Node)
-	i := slices.IndexFunc(r.Findings, func(f Finding) bool { return f.Where == where.name && f.Cure == extensions.DuplicateCure })
+	i := slices.IndexFunc(r.Findings, func(f Finding) bool { return f.Where == where.name && f.Fix == extensions.DuplicateFix })
 	if i < 0 {
-		r.addAt(SettingsDiffer, where, d.String(), extensions.DuplicateCure)
+		r.addAt(SettingsDiffer, where, d.String(), extensions.DuplicateFix)
 	} else if len(d.Hosts) > 0 {
 		r.Findings[i].Problem = d.String()
 	}
 }
 
-// explainAutoJoin replaces the cure for the controllers that ask for a vote by themselves.
+// explainAutoJoin replaces the fix for the controllers that ask for a vote by themselves.
 func (r nodeChecks) explainAutoJoin() {
 	for _, n := range r.nodes {
 		joins := n.Settings[prop.ControllerQuorumAutoJoinEnable.Name()] == "true"
 		for i, f := range r.Findings {
 			if joins && f.State == ControllerWithoutVote && f.Where == nodeName(n.Node, false) {
-				r.Findings[i].Cure = fmt.Sprintf(
+				r.Findings[i].Fix = fmt.Sprintf(
 					"Wait: it joins automatically after startup, and its log explains any delay. "+
 						"If it was removed since then, stop it or run 'gregor quorum add %d'", n.Node)
 			}
@@ -149,7 +149,7 @@ func (r *Report) missingVoters(ctx context.Context, brokers []*visit, resp *kmsg
 		}
 	}
 	if len(named) > 0 {
-		r.add(ControllerBehind, "controllers", fmt.Sprintf("the %s has only %s, and lacks %s", name, human.Count(len(p.CurrentVoters), "voter", "voters"), strings.Join(named, ", ")),
+		r.add(ControllerBehind, "controllers", fmt.Sprintf("the %s has only %s, and is missing %s", name, human.Count(len(p.CurrentVoters), "voter", "voters"), strings.Join(named, ", ")),
 			"Start these controllers and run 'gregor quorum add' for each, or remove them from "+prop.ControllerQuorumBootstrapServers.Name()+" of all nodes")
 	}
 }

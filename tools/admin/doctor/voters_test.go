@@ -44,5 +44,5 @@ func controllersLoseVotes(p *examined) {
 	p.removeVoter(4)
 	p.has(`controller 4: it replicates the metadata log`, ControllerWithoutVote)
 	p.must(p.c.Stop(4))
-	p.has(`the quorum has only 2 voters, and lacks 127`, ControllerBehind)
+	p.has(`the quorum has only 2 voters, and is missing 127`, ControllerBehind)
 }

@@ -43,7 +43,7 @@ func Parse(query, as, in string) (_ *Filter, err error) {
 	case !utf8.ValidString(query):
 		return nil, errors.New("write UTF-8")
 	case !f.key && !f.value && !f.headers:
-		return nil, fmt.Errorf("%q is no part of a record: write key, value or headers", in)
+		return nil, fmt.Errorf("%q is not a part of a record: write key, value or headers", in)
 	}
 	for i, term := range split(query, " AND ", as == "json") {
 		var match Matcher
@@ -58,7 +58,7 @@ func Parse(query, as, in string) (_ *Filter, err error) {
 		case as == "text" || as == "":
 			match = f.inAnySpelling(term, Text(term))
 		default:
-			err = fmt.Errorf("%q is no kind of filter: write text, regex or json", as)
+			err = fmt.Errorf("%q is not a kind of filter: write text, regex or json", as)
 		}
 		if err != nil {
 			return nil, err

@@ -68,7 +68,7 @@ func ParsePaths(list string) (paths []Path, _ error) {
 	for _, text := range split(list, ",", true) {
 		p, rest, ok := parsePath(text)
 		if !ok || rest != "" {
-			return nil, fmt.Errorf("%q is no JSON path: write paths such as total, $.items[*].id", strings.TrimSpace(text))
+			return nil, fmt.Errorf("%q is not a JSON path: write paths such as total, $.items[*].id", strings.TrimSpace(text))
 		}
 		paths = append(paths, p)
 	}

@@ -22,7 +22,7 @@ type Deleted struct {
 	InternalTopics []string `json:"internalTopics,omitempty"`
 }
 
-var errNotStreams = errors.New("it is no streams group, so its internal topics are not known; omit --delete-internal-topics")
+var errNotStreams = errors.New("it is not a streams group, so its internal topics are not known; omit --delete-internal-topics")
 
 // DeleteUnlessShared deletes groups, and with `internal` their internal topics. It spares share groups, because their settings would remain. So it deletes only groups that are listed.
 func DeleteUnlessShared(ctx context.Context, cl *kgo.Client, names []string, internal, dryRun bool) ([]Deleted, error) {

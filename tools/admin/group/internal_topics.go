@@ -70,7 +70,7 @@ func DeleteTopics(ctx context.Context, cl *kgo.Client, topics []string) (deleted
 		switch err := cmp.Or(failure, admin.ResultOf(results, topic)); {
 		case err == nil:
 			deleted = append(deleted, topic)
-		case errors.Is(err, kerr.TopicAuthorizationFailed): // the general cure would name the permissions for the group
+		case errors.Is(err, kerr.TopicAuthorizationFailed): // the general fix would name the permissions for the group
 			all = append(all, fmt.Errorf("topic %s: %s: the user needs DELETE on the topic", human.Text(topic), kerr.TopicAuthorizationFailed.Message))
 		case !errors.Is(err, kerr.UnknownTopicOrPartition):
 			all = append(all, fmt.Errorf("topic %s: %w", human.Text(topic), err))

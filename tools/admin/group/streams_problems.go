@@ -16,7 +16,7 @@ const NotReady = "NotReady"
 // Problem is a reason why a streams group is not ready.
 type Problem struct {
 	Problem string `json:"problem"`
-	Cure    string `json:"cure"`
+	Fix     string `json:"cure"`
 }
 
 // Problems returns why the group is not ready, or nothing in other states. The coordinator tells only the members, so

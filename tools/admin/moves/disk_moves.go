@@ -161,7 +161,7 @@ func (r *run) watchDiskMoves(ctx context.Context, retry time.Duration) (disks ma
 		case left < c.nearest:
 			c.nearest, c.advanced, r.advanced = left, time.Now(), time.Now()
 		case time.Since(c.advanced) > r.warnAfter():
-			r.out.Warn("%v makes no progress on broker %d: %s", k, c.Broker, balance.SlowDiskMoveCure)
+			r.out.Warn("%v makes no progress on broker %d: %s", k, c.Broker, balance.SlowDiskMoveFix)
 		}
 		return log.FutureDir != c.To
 	})

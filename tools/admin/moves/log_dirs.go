@@ -90,7 +90,7 @@ func FallingBehind(ctx context.Context, first map[Key]Progress, look func() map[
 	return behind
 }
 
-// Hindrance returns why a reassignment cannot go on, with the cure; "" if the state shows no reason.
+// Hindrance returns why a reassignment cannot go on, with the fix; "" if the state shows no reason.
 func (s *State) Hindrance(k Key) string {
 	if p, exists := s.Partitions[k]; exists && p.Leader < 0 {
 		return "the partition has no leader: start its brokers"

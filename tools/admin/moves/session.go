@@ -115,7 +115,7 @@ func withLastAnswer(ended, last error) error {
 	return fmt.Errorf("%w (%w)", last, ended)
 }
 
-// IsPermanent reports whether a broker has returned an error that a retry does not cure.
+// IsPermanent reports whether a broker has returned an error that a retry does not fix.
 func IsPermanent(err error) bool {
 	var k *kerr.Error
 	return errors.As(err, &k) && !k.Retriable

@@ -129,7 +129,7 @@ func (r *run) warnAfter() time.Duration {
 	return slowAfter
 }
 
-// whySlow returns the likely cause of a move without progress, with the cure.
+// whySlow returns the likely cause of a move without progress, with the fix.
 func (a *active) whySlow(now Progress) string {
 	cause := "the throttle may be so low that it pauses long after each fetch"
 	if now.Total > a.total {
@@ -138,7 +138,7 @@ func (a *active) whySlow(now Progress) string {
 	return cause + "; " + a.HowToSpeedUp()
 }
 
-// HowToSpeedUp returns the cure for a throttle that is too low.
+// HowToSpeedUp returns the fix for a throttle that is too low.
 func (m Running) HowToSpeedUp() string {
 	switch {
 	case m.ByCommand:

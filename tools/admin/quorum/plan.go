@@ -144,7 +144,7 @@ func (o observation) planRemove(id int32) (plan, error) {
 	return p, err
 }
 
-var errUnknownController = refuse("it is no voter, and the cluster knows no such controller: 'gregor quorum' shows the voters")
+var errUnknownController = refuse("it is not a voter, and the cluster knows no such controller: 'gregor quorum' shows the voters")
 
 // planAdd returns what makes a running controller a voter. It removes the vote of an earlier disk of this controller.
 func (o observation) planAdd(id int32) (plan, error) {
@@ -183,7 +183,7 @@ func (o observation) checkCandidate(r Replica, listeners []extensions.Listener) 
 		return refuse("the active controller is Apache Kafka, and does not name the address of this node here: " +
 			"give -b the address of a voter, or run kafka-metadata-quorum.sh add-controller")
 	case r.LastCaughtUp < 0 || r.End < o.first.HighWatermark:
-		return fmt.Errorf("%w, and lacks %d offsets of the metadata log", errCatchingUp, r.Lag)
+		return fmt.Errorf("%w, and is missing %d offsets of the metadata log", errCatchingUp, r.Lag)
 	case len(listeners) == 0: // a controller registers when it has caught up
 		return errors.New("this node is not registered as a controller: add controller to its process.roles, or read its log")
 	}

@@ -17,7 +17,7 @@ const (
 	maxMisses, missPeriod = 100, time.Minute
 )
 
-var errManyMisses = fmt.Errorf("it was not looked up, because the registry lacks or refuses %d other ids of these records", maxMisses)
+var errManyMisses = fmt.Errorf("it was not looked up, because the registry does not know or rejects %d other ids of these records", maxMisses)
 
 // Part is the key or the value of a record.
 type Part int

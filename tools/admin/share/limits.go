@@ -27,7 +27,7 @@ var flagBounds = []struct {
 const defaultMaxRetryDelayMs = "900000"
 
 // explainLimit names the flag and its limit, if the coordinator has refused the settings because of a limit. Its own
-// message names only keys. It also names the cure for a setting that the brokers do not have.
+// message names only keys. It also names the fix for a setting that the brokers do not have.
 func explainLimit(ctx context.Context, g *Group, settings map[string]string, refusal error) error {
 	if !errors.Is(refusal, kerr.InvalidConfig) {
 		return refusal
@@ -39,7 +39,7 @@ func explainLimit(ctx context.Context, g *Group, settings map[string]string, ref
 		case strings.HasPrefix(key, "errors.deadletterqueue."):
 			return fmt.Errorf("these brokers have no dead-letter topics; leave that setting out, or upgrade them: %w", refusal)
 		}
-		return fmt.Errorf("these brokers lack a setting; leave it out, or upgrade them: %w", refusal)
+		return fmt.Errorf("these brokers are missing a setting; leave it out, or upgrade them: %w", refusal)
 	}
 	first, most := settings[SettingFlags["retry-delay"]], cmp.Or(settings[SettingFlags["max-retry-delay"]], defaultMaxRetryDelayMs)
 	if isLess(most, first) && strings.Contains(refusal.Error(), "greater than") {

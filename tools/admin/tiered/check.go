@@ -116,7 +116,7 @@ func (c *Checker) Check(ctx context.Context, cl *kgo.Client) error {
 	}
 	for i, known := range c.metadata.catalogs {
 		if known.Incomplete {
-			c.failed = append(c.failed, fmt.Errorf("%s-%d has deleted or invalid records, so the metadata may lack segments", ids.RemoteMetadataTopic, i))
+			c.failed = append(c.failed, fmt.Errorf("%s-%d has deleted or invalid records, so the metadata may be missing segments", ids.RemoteMetadataTopic, i))
 		}
 	}
 	return errors.Join(c.failed...)

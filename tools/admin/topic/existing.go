@@ -31,7 +31,7 @@ func ExistedBefore(ctx context.Context, cl *kgo.Client, name string, err error) 
 	return false
 }
 
-// Differences returns a line, with the cure, for each value of spec that the existing topic does not have, or that cannot be
+// Differences returns a line, with the fix, for each value of spec that the existing topic does not have, or that cannot be
 // read. It does not compare what spec leaves to the defaults.
 func Differences(ctx context.Context, cl *kgo.Client, spec kmsg.CreateTopicsRequestTopic) (lines []string) {
 	if spec.NumPartitions > 0 || spec.ReplicationFactor > 0 {
@@ -58,11 +58,11 @@ func differentCounts(ctx context.Context, cl *kgo.Client, spec kmsg.CreateTopics
 		return []string{fmt.Sprintf("its partitions and replicas were not compared: %v", err)}
 	}
 	if has, wanted := len(list[0].Partitions), int(spec.NumPartitions); wanted > 0 && has != wanted {
-		cure := "'gregor topic add-partitions' changes that"
+		fix := "'gregor topic add-partitions' changes that"
 		if has > wanted {
-			cure = "only a new topic can have fewer"
+			fix = "only a new topic can have fewer"
 		}
-		lines = append(lines, fmt.Sprintf("it has %s, not %d; %s", human.Count(has, "partition", "partitions"), wanted, cure))
+		lines = append(lines, fmt.Sprintf("it has %s, not %d; %s", human.Count(has, "partition", "partitions"), wanted, fix))
 	}
 	if has, wanted := list[0].Replicas, int(spec.ReplicationFactor); wanted > 0 && has != wanted {
 		lines = append(lines, fmt.Sprintf("it has %s, not %d; 'gregor topic set-replicas' changes that", human.Count(has, "replica", "replicas"), wanted))

@@ -189,7 +189,7 @@ func (u *Undeletion) chooseLogs(all reports) (settled bool) {
 		settled = settled && !slices.ContainsFunc(p.InSync, func(id ids.NodeID) bool { return found[id] == nil && all.byBroker[id] != nil })
 		brokers, complete := undeletionOf(p, found).ChooseLog()
 		if !complete {
-			u.Losses = append(u.Losses, fmt.Sprintf("partition %d may lack records: %s", i, explainLoss(p, found, all)))
+			u.Losses = append(u.Losses, fmt.Sprintf("partition %d may be missing records: %s", i, explainLoss(p, found, all)))
 		}
 		if len(brokers) > 0 {
 			c := found[brokers[0]]
@@ -220,7 +220,7 @@ func explainLoss(p extensions.DeletedPartition, copies map[ids.NodeID]*extension
 		case all.byBroker[id] == nil:
 			causes = append(causes, fmt.Sprintf("broker %d does not answer", id))
 		case c == nil && all.byBroker[id].Renaming:
-			causes = append(causes, fmt.Sprintf("broker %d has not renamed its folder yet", id))
+			causes = append(causes, fmt.Sprintf("broker %d has not renamed its directory yet", id))
 		case c == nil:
 			causes = append(causes,
 				fmt.Sprintf("broker %d has no log (its disk was full or lost, or the partition was empty)", id))

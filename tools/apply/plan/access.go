@@ -215,7 +215,7 @@ func (p *planner) checkACL(entry spec.ACL, a acl.Binding) {
 	case isWrongOperation:
 		p.warn(entry.At.Sprintf("%s has no effect: remove that operation", a.String()))
 	case strings.Contains(a.Name, "*") && !isWildcard:
-		p.warn(entry.At.Sprintf(`the * in %s is no wildcard: write only the prefix, with "prefixed: true"`, a.Name))
+		p.warn(entry.At.Sprintf(`the * in %s is not a wildcard: write only the prefix, with "prefixed: true"`, a.Name))
 	case !strings.HasPrefix(a.Principal, userPrefix) && !principal.IsGroup(a.Principal):
 		p.warn(entry.At.Sprintf("%s may match nobody: begin it with exactly User: or Group:", a.Principal))
 	}

@@ -109,7 +109,7 @@ func (p *planner) checkLetterTopic(q spec.Queue, t spec.Topic) {
 	case slices.Contains(q.Topics, t.Name):
 		problem = "the queue reads its dead-letter topic " + t.Name + ": name another one"
 	case !strings.EqualFold(takesLetters, "true"):
-		problem = t.Name + ` is no dead-letter topic: declare it with "` + takesLettersKey + `: true"`
+		problem = t.Name + ` is not a dead-letter topic: declare it with "` + takesLettersKey + `: true"`
 	default:
 		return
 	}

@@ -152,7 +152,7 @@ func parseTopic(e *entry, defaults map[string]string) Topic {
 	t := Topic{At: e.at, Name: e.text("name"), Config: e.config(), Defaults: defaults,
 		Partitions: e.count("partitions", math.MaxInt32), Replicas: e.count("replicas", math.MaxInt16)}
 	if configs.CheckTopicName(t.Name) != nil {
-		e.fail("name", "%q is no name for a topic: use up to %d letters, digits, '.', '_' and '-'", t.Name, configs.MaxTopicName)
+		e.fail("name", "%q is not a name for a topic: use up to %d letters, digits, '.', '_' and '-'", t.Name, configs.MaxTopicName)
 	}
 	e.declare("topic " + t.Name)
 	return t

@@ -29,7 +29,7 @@ func TestEachMistakeGetsOneLine(t *testing.T) {
 		{"topics: [{name: a, partitions: 1.000}]", `partitions cannot be "1.000"`},
 		{"topics: [{name: a, replicas: 65539}]", "write a number from 1 to 32767"},
 		{"topics:\n- name: a\n  config:\n    retention.ms:", `f:4: "retention.ms" needs one value`},
-		{`topics: [{name: "a\e[2J\n"}]`, "is no name for a topic"},
+		{`topics: [{name: "a\e[2J\n"}]`, "is not a name for a topic"},
 		{"topics:\n\t- name: a", "f:2: invalid YAML"},
 		{"topics:\n# caf\xe9", "f:2: this line has a control character or another encoding"},
 		{"topics: [{name: !env A}]", "tags are not supported"},

@@ -47,7 +47,7 @@ func StartGuard() (*Guard, error) {
 		return nil, err
 	}
 	if strings.Contains(folder, ",") {
-		return nil, fmt.Errorf("log.dirs cannot name %s: set %s to a folder without a comma", folder, tempVariable)
+		return nil, fmt.Errorf("log.dirs cannot name %s: set %s to a directory without a comma", folder, tempVariable)
 	}
 	g := &Guard{folder: folder, environment: os.Environ()}
 	if err := g.start(); err != nil {
@@ -56,7 +56,7 @@ func StartGuard() (*Guard, error) {
 	g.watch(0) // before the folder exists, because gregor can be killed at any time
 	if err := os.Mkdir(folder, 0o700); err != nil {
 		g.stop()
-		return nil, fmt.Errorf("%w; set %s to a folder in which gregor may write", err, tempVariable)
+		return nil, fmt.Errorf("%w; set %s to a directory in which gregor may write", err, tempVariable)
 	}
 	if err := os.Setenv(tempVariable, folder); err != nil {
 		return nil, errors.Join(err, g.Close())

@@ -81,7 +81,7 @@ func fixFor(startErr error) string {
 	case errors.Is(startErr, fs.ErrPermission):
 		return "make the file executable, or name its interpreter first"
 	case errors.Is(startErr, exec.ErrDot):
-		return "write ./ before a program in this folder"
+		return "write ./ before a program in this directory"
 	}
 	return "name the program and each of its arguments after --"
 }

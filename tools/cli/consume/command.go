@@ -101,7 +101,7 @@ func Command() *cobra.Command {
 	fl.Int32SliceVar(&f.partitions, "partition", nil, "read only the partitions with these `numbers`, comma separated")
 	fl.StringVarP(&f.group, "group", "g", "", "begin at the offsets of this consumer `group`, and commit; --from is for partitions without an offset")
 	fl.DurationVar(&f.timeout, "timeout", 30*time.Second, "stop reading a partition if it delivers nothing for this `duration`; --follow keeps trying")
-	fl.Int64VarP(&f.count, "count", "n", 0, "exit after this `number` of records; 0 is no limit")
+	fl.Int64VarP(&f.count, "count", "n", 0, "exit after this `number` of records; 0 means no limit")
 	fl.BoolVarP(&f.follow, "follow", "f", false, "wait for more records at the end")
 	fl.BoolVar(&f.committed, "committed", false, "leave out records of transactions that are open or were aborted")
 	fl.StringVarP(&f.keySeparator, "key-separator", "k", "", "print the key too, and this `text` between key and value")

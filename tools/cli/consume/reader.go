@@ -77,7 +77,7 @@ type reader struct {
 
 	cursors     map[partition]*cursor
 	seen        map[partition]bool // partitions that have or had a cursor
-	leaderless  map[string]string  // by topic: its partitions without a leader, with the cure
+	leaderless  map[string]string  // by topic: its partitions without a leader, with the fix
 	refreshedAt time.Time
 	errs        []error // of partitions that were not read completely
 }

@@ -56,7 +56,7 @@ type Options struct {
 var Decoders = []Decoder{Plain, Metadata, Groups, Transactions, Shares, Remote}
 
 // ErrUnknownFile means that Kafka has no file with such a name.
-var ErrUnknownFile = errors.New("not a file of a data folder")
+var ErrUnknownFile = errors.New("not a file of a data directory")
 
 // Run prints the files and directories in paths to w, and returns the number of damaged places. It
 // returns an error if a file cannot be opened or if writing to w fails. Damage in a file is not an

@@ -27,7 +27,7 @@ func entries(file vfs.File, pos, size int64, width int, f func(pos int64, e []by
 			}
 		}
 		if len(b) > 0 {
-			return broken(pos, "%d bytes are no whole entry of %d", len(b), width)
+			return broken(pos, "%d bytes are not a whole entry of %d", len(b), width)
 		}
 	}
 	return nil

@@ -129,7 +129,7 @@ func (d *dumper) checkpoint(f vfs.File, size int64) error {
 			return err
 		}
 		if !entry(strings.Fields(line)) {
-			return broken(r.at, "the line is no entry: %.80q", line)
+			return broken(r.at, "the line is not an entry: %.80q", line)
 		}
 		n++
 	}

@@ -24,7 +24,7 @@ func newVerifyTopicCommand() *cobra.Command {
 Prints the same hashes as gregor audit verify does for the files of the nodes.
 
 Also asks each broker and controller for its last entry, which needs DESCRIBE on the
-cluster. The exit code is 1 if the topic still lacks that entry after 10 seconds, or
+cluster. The exit code is 1 if the topic is still missing that entry after 10 seconds, or
 if a node does not send its audit log there. A warning names each node that could
 not be asked.`,
 		Example: "  gregor audit verify-topic audit -b broker:9092",
@@ -34,7 +34,7 @@ not be asked.`,
 				topic, isTrimmed, err := readAuditTopic(ctx, cl, args[0])
 				if err != nil {
 					// The hashes of a part of the topic prove nothing.
-					return nil, errors.New(cli.WithCures(ctx, "audit", err))
+					return nil, errors.New(cli.WithFixes(ctx, "audit", err))
 				}
 				warnings, err := senders.Check(topic.Chains, isTrimmed)
 				for _, line := range warnings {

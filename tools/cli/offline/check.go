@@ -25,7 +25,7 @@ import (
 
 // ErrDamaged means that the check has found damage that the node does not repair when it starts. The
 // damage has already been printed.
-var ErrDamaged = errors.New("the folder is damaged")
+var ErrDamaged = errors.New("the directory is damaged")
 
 // CheckCommand returns gregor check.
 func CheckCommand() *cobra.Command {
@@ -35,8 +35,8 @@ func CheckCommand() *cobra.Command {
 		Short: "Check log directories or remote storage for corruption",
 		Long: `Verifies the log directories of one node (log.dirs), Kafka's or gregor's: every
 batch, index, snapshot and checkpoint, and what they say of each other. Nothing is
-written. A folder that a server uses is refused. Run it as the user that owns the
-folders. Each finding names the file, the position and the problem.
+written. A directory that a server uses is refused. Run it as the user that owns the
+directories. Each finding names the file, the position and the problem.
 
 After a power cut, the unflushed ends of the logs are reported as damage too. Remove
 nothing then: start the node, which copies these records from the leaders.
@@ -59,7 +59,7 @@ running cluster. These are its findings; the last two leave the exit code at 0.
   kept    The topic is deleted. If its objects stay, restore the topic in another
           cluster, or remove them.
 
-Exit codes: 0 nothing is wrong, except for orphans, stray folders and what the next
+Exit codes: 0 nothing is wrong, except for orphans, stray directories and what the next
 start repairs by itself; 1 something is damaged or missing; 2 something could not
 be checked, or the feature levels are too new for this gregor.`,
 		Example: `  gregor check /var/lib/kafka/data
@@ -74,9 +74,9 @@ be checked, or the feature levels are too new for this gregor.`,
 			case s.store != "" && len(args) == 0:
 				return s.run(cmd)
 			case len(args) == 0:
-				return human.Usage("name a folder or a store: gregor check DIR..., or gregor check --store URL")
+				return human.Usage("name a directory or a store: gregor check DIR..., or gregor check --store URL")
 			case s.store != "" || s.deep || s.topics != nil || s.Brokers != nil:
-				return human.Usage("name either folders, or --store with its flags")
+				return human.Usage("name either directories, or --store with its flags")
 			}
 			return runCheck(args, asJSON, cmd.OutOrStdout(), os.Stderr)
 		},
@@ -218,7 +218,7 @@ func (r *checkReport) end(t check.Totals) error {
 	}
 	read := fmt.Sprintf("%d partitions, %d segments, %d batches, %d records, %d bytes read", t.Partitions, t.Segments, t.Batches, t.Records, t.Bytes)
 	if r.setAside > 0 {
-		read = "stray folders have data that was set aside; " + read
+		read = "stray directories have data that was set aside; " + read
 	}
 	switch {
 	case r.damaged > 0:

@@ -50,7 +50,7 @@ func (s *storeCheck) run(cmd *cobra.Command) error {
 	if errors.As(err, new(human.UsageError)) {
 		return err
 	} else if err != nil {
-		err = errors.New(cli.WithCures(ctx, "check", err))
+		err = errors.New(cli.WithFixes(ctx, "check", err))
 	}
 	r := &checkReport{out: cmd.OutOrStdout(), json: s.JSON()}
 	r.printStore(&c, err == nil)

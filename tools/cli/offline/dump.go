@@ -31,7 +31,7 @@ func DumpCommand() *cobra.Command {
 		Use:   "dump FILE|DIR...",
 		Short: "Dump log segments, indexes and snapshots",
 		Long: `Prints segments, indexes, snapshots, checkpoints and the other files of a data
-folder, Kafka's or gregor's, one entry per line. Nothing is written. Damaged files
+directory, Kafka's or gregor's, one entry per line. Nothing is written. Damaged files
 are printed as far as they can be read; the exit code is then 1.
 
 In JSON (-o json) every line is one object with the members "file" and "kind".
@@ -46,7 +46,7 @@ and its flags for decoders, such as --offsets-decoder.`,
 	fl := cmd.Flags()
 	fl.StringVarP(&f.output, "output", "o", "text", "text or json")
 	fl.BoolVarP(&f.records, "records", "r", false, "with the records of every batch")
-	fl.StringVar(&f.decoder, "decoder", "", "`kind` of the records: plain, metadata, groups, transactions, shares or remote (default: as the partition's folder is named)")
+	fl.StringVar(&f.decoder, "decoder", "", "`kind` of the records: plain, metadata, groups, transactions, shares or remote (default: as the partition's directory is named)")
 	fl.StringSliceVar(&f.files, "files", nil, "comma-separated files, as kafka-dump-log takes them")
 	fl.BoolVar(&f.printData, "print-data-log", false, "the same as --records")
 	fl.Bool("deep-iteration", false, "accepted for kafka-dump-log's sake; checksums are always verified")
@@ -63,7 +63,7 @@ and its flags for decoders, such as --offsets-decoder.`,
 
 func (f dumpFlags) run(cmd *cobra.Command, paths []string) error {
 	if len(paths) == 0 {
-		return human.Usage("name a file or folder: gregor dump FILE|DIR...")
+		return human.Usage("name a file or directory: gregor dump FILE|DIR...")
 	}
 	asJSON, err := command.WantsJSON(f.output)
 	if err != nil {

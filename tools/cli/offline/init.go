@@ -17,9 +17,9 @@ func InitCommand() *cobra.Command {
 	var r setup.Request
 	var showsStatus bool
 	cmd := &cobra.Command{
-		Use:   "init FOLDER",
+		Use:   "init DIR",
 		Short: "Generate a secure cluster's configuration; add nodes and rotate secrets",
-		Long: `Writes one folder for each node, and one for the administrator. Copy each node's folder to its
+		Long: `Writes one directory for each node, and one for the administrator. Copy each node's directory to its
 machine, and run 'gregor server' with the server.properties in it. The cluster has three replicas
 with two in sync, TLS, SASL, ACLs, an audit log, metrics and the console.
 
@@ -27,7 +27,7 @@ Name each node as clients and other nodes reach it. HOST uses the ports 9092 (cl
 (controllers), 9094 (brokers), 9404 (metrics) and 9080 (console). HOST:PORT uses PORT and the next
 four ports instead, so that one machine can run several nodes.
 
-Run it again with the same FOLDER to change the cluster. It keeps your edits, and says what to copy.
+Run it again with the same DIR to change the cluster. It keeps your edits, and says what to copy.
 
 --rotate replaces a secret without a restart of a node, in steps. Each step prints the next
 command, and is refused until every node has taken the one before.
@@ -44,7 +44,7 @@ Only --rotate, --status, --remove and --recover connect to the cluster.`,
   gregor init prod --remove b4`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 || args[0] == "" {
-				return human.Usage("name one folder, and separate hosts only by commas: gregor init prod --nodes a,b,c")
+				return human.Usage("name one directory, and separate hosts only by commas: gregor init prod --nodes a,b,c")
 			}
 			return nil
 		},
@@ -71,10 +71,10 @@ func addInitFlags(cmd *cobra.Command, r *setup.Request) {
 	fl.StringSliceVar(&r.Brokers, "brokers", nil, "`hosts` that are only brokers")
 	fl.StringSliceVar(&r.Combined, "nodes", nil, "`hosts` that are broker and controller")
 	fl.StringToStringVar(&r.Racks, "racks", nil, "`host=rack` for each broker and controller, comma separated")
-	fl.StringSliceVar(&r.DataDirs, "data", nil, "`folders` for the data of the new nodes, one per disk (default: data in the node's folder)")
+	fl.StringSliceVar(&r.DataDirs, "data", nil, "`directories` for the data of the new nodes, one per disk (default: data in the node's directory)")
 	fl.BoolVar(&r.Insecure, "insecure", false, "disable TLS, authentication and ACLs: everyone who reaches the ports may do anything")
-	fl.StringVar(&r.Certificates, "certificates", "", "`folder` with your own ca.pem, and HOST.crt and HOST.key for each node (default: a new CA)")
-	fl.StringVar(&r.AuthorityKey, "ca-key", "", "`file` with the CA's key, which signs new certificates (default: ca.key in FOLDER)")
+	fl.StringVar(&r.Certificates, "certificates", "", "`directory` with your own ca.pem, and HOST.crt and HOST.key for each node (default: a new CA)")
+	fl.StringVar(&r.AuthorityKey, "ca-key", "", "`file` with the CA's key, which signs new certificates (default: ca.key in DIR)")
 	fl.BoolVar(&r.Renew, "renew", false, "replace the certificates of all nodes")
 	fl.StringSliceVar(&r.Clients, "client", nil, "write the files for the application with this user `name`, for Java and librdkafka")
 	fl.StringToStringVar(&r.External, "external", nil,
@@ -89,7 +89,7 @@ func addInitFlags(cmd *cobra.Command, r *setup.Request) {
 	fl.BoolVar(&r.Finish, "finish", false, "with --rotate: check the last step on the nodes, and never begin a rotation")
 	fl.BoolVar(&r.Cancel, "cancel", false, "with --rotate: undo the first step, and keep the old secret")
 	fl.BoolVar(&r.Recover, "recover", false,
-		"rebuild a lost FOLDER from the nodes' files, which you have copied to FOLDER/HOST")
+		"rebuild a lost DIR from the nodes' files, which you have copied to DIR/HOST")
 	fl.BoolVar(&r.Force, "force", false,
 		"skip the checks of the running cluster; a node that misses a step is locked out until it gets its files")
 }

@@ -75,7 +75,7 @@ func (r initReport) printChanges(dryRun bool) error {
 		files[row] = append(files[row], path.Base(c.Name))
 	}
 	return command.Table(r.out, func(w io.Writer) {
-		fmt.Fprintln(w, "FOLDER\tFOR\tRESULT\tFILES")
+		fmt.Fprintln(w, "DIRECTORY\tFOR\tRESULT\tFILES")
 		for _, row := range rows {
 			fmt.Fprintln(w, row+"\t"+strings.Join(files[row], " "))
 		}
@@ -131,7 +131,7 @@ func (r initReport) printRemoval() {
 
 func (r initReport) printStepsForNodes() {
 	if len(r.Added) > 0 {
-		r.say("\nCopy each new node's folder to its machine, and start the node there, for example:")
+		r.say("\nCopy each new node's directory to its machine, and start the node there, for example:")
 		r.say("  gregor server %s", path.Join(r.Added[0].Folder(), setup.NodeFile))
 		if r.IsNew {
 			r.say("The cluster forms when all its controllers run.")

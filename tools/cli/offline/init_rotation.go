@@ -133,7 +133,7 @@ func (r initReport) printRecovery() {
 		r.request.Rotate = setup.AdminPassword
 		r.printRotation()
 	}
-	r.say("\nCopy each application's folder back to %s, so that later changes include it.",
+	r.say("\nCopy each application's directory back to %s, so that later changes include it.",
 		r.path(setup.ClientsFolder, "NAME"))
 	if r.Cluster.Secure {
 		r.say("If %s is lost too, run this before the certificates expire: gregor init %s --rotate %s",

@@ -37,11 +37,11 @@ interrupted, run it again.
 Without --execute it changes nothing, and also works on brokers and running nodes.
 Run it so on every node first, to find the newest copy.
 
-Before you use --adopt, stop the brokers that have stray folders, and rename each such
-folder to TOPIC-PARTITION. If a topic was deleted and created again, delete the old
-topic first, because its id differs. A copy of another broker's log folder needs only
+Before you use --adopt, stop the brokers that have stray directories, and rename each such
+directory to TOPIC-PARTITION. If a topic was deleted and created again, delete the old
+topic first, because its id differs. A copy of another broker's log directory needs only
 meta.properties and each */partition.metadata. The plan may show too few partitions,
-because one without records may have no folder. An adopted topic has unlimited
+because one without records may have no directory. An adopted topic has unlimited
 retention, and neither compaction nor tiered storage, until you set them.`,
 		Example: `  gregor quorum recover -c server.properties
   gregor quorum recover -c server.properties --from /mnt/broker1 --execute`,
@@ -67,8 +67,8 @@ retention, and neither compaction nor tiered storage, until you set them.`,
 	fl := cmd.Flags()
 	fl.StringVarP(&file, "config", "c", "", "the node's server.properties")
 	fl.BoolVar(&fromEnv, "from-env", false, "read the variables KAFKA_*, as gregor server does")
-	fl.StringArrayVar(&o.From, "from", nil, "`folder` with meta.properties and __cluster_metadata-0 of another node, or a copy of them; may be given several times")
-	fl.StringArrayVar(&o.Adopt, "adopt", nil, "a broker's log `folder`: add its partitions if the metadata lacks them; may be given several times")
+	fl.StringArrayVar(&o.From, "from", nil, "`directory` with meta.properties and __cluster_metadata-0 of another node, or a copy of them; may be given several times")
+	fl.StringArrayVar(&o.Adopt, "adopt", nil, "a broker's log `directory`: add its partitions if the metadata does not have them; may be given several times")
 	fl.BoolVar(&o.BrokersUpgraded, "brokers-upgraded", false, "the brokers that ran Apache Kafka will start with gregor")
 	command.Previews(cmd, "replace the node's metadata log")
 	return cmd

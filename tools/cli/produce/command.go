@@ -225,8 +225,8 @@ func (o Outcome) asError(topic string) error {
 	return errors.Join(append(errs, stopped)...)
 }
 
-// WithMissingACL replaces the description of an error of authorization by its cure, and returns other errors unchanged. A broker answers
-// InitProducerId with CLUSTER_AUTHORIZATION_FAILED if the user may write to no topic, so the cure is the same.
+// WithMissingACL replaces the description of an error of authorization by its fix, and returns other errors unchanged. A broker answers
+// InitProducerId with CLUSTER_AUTHORIZATION_FAILED if the user may write to no topic, so the fix is the same.
 func WithMissingACL(err error, topic string) error {
 	for _, code := range []*kerr.Error{kerr.TopicAuthorizationFailed, kerr.ClusterAuthorizationFailed} {
 		if errors.Is(err, code) {

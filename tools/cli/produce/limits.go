@@ -82,7 +82,7 @@ func (t topicRules) check(r *kgo.Record, compressed bool) error {
 	return t.schemas.check(r)
 }
 
-// tooLarge returns MESSAGE_TOO_LARGE with its cure.
+// tooLarge returns MESSAGE_TOO_LARGE with its fix.
 func (t topicRules) tooLarge(r *kgo.Record) error {
 	limit := "max.message.bytes of the topic"
 	if t.maxBytes > 0 {

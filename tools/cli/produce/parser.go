@@ -59,7 +59,7 @@ func (p *parser) parse(line string) (r *kgo.Record, err error) {
 	case strings.TrimSpace(line) == "":
 		return nil, nil
 	case p.input == "text" && p.keySeparator == `\t`:
-		return nil, fmt.Errorf(`the key separator is a backslash and a t, which %.60q lacks; write --key-separator $'\t' for a tab`, line)
+		return nil, fmt.Errorf(`the key separator is a backslash and a t, which %.60q does not contain; write --key-separator $'\t' for a tab`, line)
 	case p.input == "text":
 		return nil, fmt.Errorf("there is no key separator %q in %.60q", p.keySeparator, line)
 	default:

@@ -50,7 +50,7 @@ func Command(version string) *cobra.Command {
 command gets KAFKA_BOOTSTRAP_SERVERS, KAFKA_BROKERS, SPRING_KAFKA_BOOTSTRAP_SERVERS and SCHEMA_REGISTRY_URL.
 gregor's own commands use this cluster and its first user, unless their arguments name another cluster.
 The data and the command's processes are removed at the end, also if gregor or its parent is killed.
-Only a kill of the whole process tree leaves gregor-run-* in the temporary folder. On Linux and macOS,
+Only a kill of the whole process tree leaves gregor-run-* in the temporary directory. On Linux and macOS,
 daemons such as Gradle's go on running. Under nohup, gregor outlives its parent.
 The exit code is 127 if the command is not found, and 126 if it cannot be started.
 
@@ -73,7 +73,7 @@ data is deleted. Later versions may add requests and fields, and reword errors.`
 	fl.SetInterspersed(false)
 	fl.IntVar(&f.nodes, "nodes", 1, "number of nodes; it takes three to survive a failure; topics have up to three replicas")
 	fl.StringArrayVar(&f.topics, "topic", nil, "`name[:partitions]` of a topic to create; may be given several times")
-	fl.StringArrayVar(&f.files, "apply", nil, "`file` or folder of gregor apply to start with; may be given several times")
+	fl.StringArrayVar(&f.files, "apply", nil, "`file` or directory of gregor apply to start with; may be given several times")
 	fl.StringArrayVar(&f.users, "user", nil,
 		"`name:password` for SCRAM; all clients must then log in; may be given several times")
 	fl.BoolVar(&f.tls, "tls", false, "use TLS; KAFKA_SSL_CA_LOCATION names the PEM file that clients must trust")
@@ -163,8 +163,8 @@ func withoutGoNames(err error) error {
 		"from Nodes", "from the option nodes",
 		"from Controllers", "from the option nodes",
 		"from TLS and Users", "from the options for TLS and users",
-		"from Dir and LogDirs", "in the temporary folder",
-		"from Dir", "in the temporary folder",
+		"from Dir and LogDirs", "in the temporary directory",
+		"from Dir", "in the temporary directory",
 		"but Nodes is", "but the number of nodes is",
 		"and Clients", "and 0 for the clients",
 		"call Restart", "restart one",

@@ -66,7 +66,7 @@ var fieldsOf = map[string]struct{ required, optional string }{
 func parseRequest(line []byte) (r request, _ error) {
 	var given map[string]any
 	if json.Unmarshal(line, &given) != nil {
-		return r, errors.New(`the request is no JSON object: write one on each line, such as {"op":"kill","node":1}`)
+		return r, errors.New(`the request is not a JSON object: write one on each line, such as {"op":"kill","node":1}`)
 	}
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](json.Unmarshal(line, &r)); ok {
 		return r, fmt.Errorf("%q has the wrong type: give %s, not %s", wrong.Field, wrong.Type.Kind(), wrong.Value)

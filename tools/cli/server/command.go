@@ -48,7 +48,7 @@ after a value are part of the value; gregor warns of them in a path.
 A closed pipe for the log does not stop the node.
 
 With --from-env it reads KAFKA_* and CLUSTER_ID like the images of Apache, Confluent
-and Bitnami, on top of the file and of defaults for one node, and formats empty folders.
+and Bitnami, on top of the file and of defaults for one node, and formats empty directories.
 
 --check exits with status 1 if the configuration is invalid, or the stored feature levels
 are too new. It loads key stores, JAAS files and the keys of an OAuth provider, but opens
@@ -67,7 +67,7 @@ no log directory and listens on no port. It hides passwords and the values of un
 	}
 	fl := cmd.Flags()
 	fl.StringArrayVar(&f.overrides, "override", nil, "`key=value`: a property to set instead of the file's; may be given several times")
-	fl.BoolVar(&f.fromEnv, "from-env", false, "read the variables KAFKA_* and CLUSTER_ID, and format empty folders")
+	fl.BoolVar(&f.fromEnv, "from-env", false, "read the variables KAFKA_* and CLUSTER_ID, and format empty directories")
 	fl.BoolVar(&f.check, "check", false, "only check the configuration and the feature levels; print each value with its origin")
 	fl.StringVarP(&f.output, "output", "o", "text", "with --check: text or json")
 	f.logs.register(fl)

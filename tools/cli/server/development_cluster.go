@@ -100,11 +100,11 @@ func runDevCluster(ctx context.Context, o devOptions) error {
 func explainMismatch(e *devcluster.MismatchError) error {
 	switch {
 	case e.Nodes == 0:
-		return fmt.Errorf("%s has the data of a single node: run gregor without --nodes, or choose another folder with --data", e.Dir)
+		return fmt.Errorf("%s has the data of a single node: run gregor without --nodes, or choose another directory with --data", e.Dir)
 	case e.Nodes == 1 || e.Controllers > 0 || e.LogDirs > 1:
-		return fmt.Errorf("%s has the data of a cluster that a Go program has started: open it with that program, or choose another folder with --data", e.Dir)
+		return fmt.Errorf("%s has the data of a cluster that a Go program has started: open it with that program, or choose another directory with --data", e.Dir)
 	}
-	return fmt.Errorf("%s has the data of %d nodes: run gregor --nodes %[2]d, or choose another folder with --data", e.Dir, e.Nodes)
+	return fmt.Errorf("%s has the data of %d nodes: run gregor --nodes %[2]d, or choose another directory with --data", e.Dir, e.Nodes)
 }
 
 func clientAddresses(c *devcluster.Cluster) (all []string) {

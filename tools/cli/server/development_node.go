@@ -36,7 +36,7 @@ type devOptions struct {
 // Development adds the flags of the development node to the root command, and returns the function that runs the node.
 func Development(f *pflag.FlagSet, version string) func(context.Context) error {
 	o := devOptions{version: version}
-	f.StringVar(&o.data, "data", "gregor-data", "folder for the development node's data")
+	f.StringVar(&o.data, "data", "gregor-data", "directory for the development node's data")
 	f.StringVar(&o.listen, "listen", "localhost:9092", "address the development node listens on")
 	f.IntVar(&o.nodes, "nodes", 1, "number of development nodes, which form one cluster")
 	f.StringArrayVar(&o.overrides, "override", nil, "`key=value`: a configuration property to set; may be given several times")
@@ -125,7 +125,7 @@ func runDev(ctx context.Context, o devOptions) error {
 	}
 	warnings := config.Warnings(props)
 	if data, _ := filepath.Abs(o.data); strings.Contains(data, ",") && props["log.dirs"] == data {
-		warnings = append(warnings, "The comma in "+data+" separates folders, as in log.dirs: for one folder, choose another --data")
+		warnings = append(warnings, "The comma in "+data+" separates directories, as in log.dirs: for one directory, choose another --data")
 	}
 	return serve(ctx, node.Options{Config: cfg, Warnings: warnings, Log: log, Version: o.version}, node.Start, web)
 }
@@ -157,7 +157,7 @@ func formatIfEmpty(node *config.Node) error {
 		return err
 	}
 	if other != "" {
-		return fmt.Errorf("%s is not empty and not a gregor or Kafka folder (it has no meta.properties): choose an empty or new one with --data", node.MetadataDir)
+		return fmt.Errorf("%s is not empty and not a gregor or Kafka directory (it has no meta.properties): choose an empty or new one with --data", node.MetadataDir)
 	}
 	return format.AtStart{Config: node, DefaultID: format.NewID().String(), Alone: true, Founder: true}.Run()
 }

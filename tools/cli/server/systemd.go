@@ -59,7 +59,7 @@ func startUnderSystemd(ctx context.Context, start startFunc, o node.Options) (no
 	return n, nil
 }
 
-// withSandboxHint adds the cure to an error about a folder that the unit of deploy/systemd hides or protects.
+// withSandboxHint adds the fix to an error about a folder that the unit of deploy/systemd hides or protects.
 func withSandboxHint(err error, dirs []string) error {
 	for _, dir := range dirs {
 		hidden := slices.ContainsFunc([]string{"/home/", "/root/", "/tmp/", "/var/tmp/"}, func(p string) bool { return strings.HasPrefix(dir, p) })

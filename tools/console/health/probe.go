@@ -63,8 +63,8 @@ func (p *probe) check(ctx context.Context, found func(*kmsg.MetadataResponse)) (
 	}
 	ctx, cancel := context.WithTimeout(ctx, p.monitor.Limit)
 	defer cancel()
-	problem, cure := dial.Explain(ctx, p.monitor.connection.Dialer, p.address, err)
-	return answer{problem: problem + ". " + cure}
+	problem, fix := dial.Explain(ctx, p.monitor.connection.Dialer, p.address, err)
+	return answer{problem: problem + ". " + fix}
 }
 
 func (p *probe) askBrokers(ctx context.Context) (*kmsg.MetadataResponse, error) {

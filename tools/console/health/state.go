@@ -26,7 +26,7 @@ var (
 type Broker struct {
 	ID      int32 // -1 for a bootstrap address
 	Address string
-	Problem string // why it is silent, with the cure
+	Problem string // why it is silent, with the fix
 }
 
 // State is the result of a check. It does not change.

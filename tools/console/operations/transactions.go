@@ -162,7 +162,7 @@ func planAbortHanging(r *web.Request) (web.Plan, error) {
 			if !slices.ContainsFunc(shown, func(s txn.Hanging) bool {
 				return s.TopicPartition == h.TopicPartition && s.StartOffset == h.StartOffset
 			}) {
-				return fmt.Errorf("the preview lacks a transaction that now hangs in %v; begin the action again", h.TopicPartition)
+				return fmt.Errorf("the preview is missing a transaction that now hangs in %v; begin the action again", h.TopicPartition)
 			}
 		}
 		return nil

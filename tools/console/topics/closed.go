@@ -69,7 +69,7 @@ func markOfCopy(t mirror.TopicStatus) closedMark {
 		m.long += " It is " + web.Count(t.LagRecords, "record", "records") + " and " + lag + " behind."
 	case t.State == mirror.Copying:
 		m.short += ", first copy"
-		m.long += " Its first copy lacks " + web.Count(t.LagRecords, "record", "records") + "."
+		m.long += " Its first copy is missing " + web.Count(t.LagRecords, "record", "records") + "."
 	}
 	if problem != "" {
 		m.long += " Note: " + problem

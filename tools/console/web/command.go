@@ -116,7 +116,7 @@ func (s *Site) run(ctx context.Context, u *User, state *health.State, c Command,
 	root.SetOut(stdout)
 	root.SetErr(stderr)
 	if err := root.ExecuteContext(cli.WithConnection(ctx, dial.Connection{Brokers: state.Seeds, Dialer: u.Connection.Dialer, Registry: u.Connection.Registry})); err != nil {
-		return explainedError{cli.WithCures(ctx, c.name, err), err}
+		return explainedError{cli.WithFixes(ctx, c.name, err), err}
 	}
 	return nil
 }

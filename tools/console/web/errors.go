@@ -25,7 +25,7 @@ func NotFound(format string, args ...any) error {
 	return statusError{http.StatusNotFound, fmt.Sprintf(format, args...)}
 }
 
-// Invalid returns the error for a wrong field or parameter. Its text names the cure.
+// Invalid returns the error for a wrong field or parameter. Its text names the fix.
 func Invalid(format string, args ...any) error {
 	return statusError{http.StatusBadRequest, fmt.Sprintf(format, args...)}
 }
@@ -60,12 +60,12 @@ func statusOf(err error) (status int, title string) {
 		http.StatusNotFound: "Not found", http.StatusBadGateway: "The cluster has not answered"}[status]
 }
 
-// Explained returns err with the cures that a command such as "topic describe" prints for it. It returns nil for nil.
+// Explained returns err with the fixes that a command such as "topic describe" prints for it. It returns nil for nil.
 func Explained(r *Request, commandName string, err error) error {
 	if err == nil {
 		return nil
 	}
-	return explainedError{cli.WithCures(r.Context(), commandName, err), err}
+	return explainedError{cli.WithFixes(r.Context(), commandName, err), err}
 }
 
 type explainedError struct {

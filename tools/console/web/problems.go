@@ -51,7 +51,7 @@ func outage(s *health.State) string {
 
 func sentence(clause string) string { return strings.ToUpper(clause[:1]) + clause[1:] + "." }
 
-// These match the lines of errors. Only the text is left of an error with cures, and kgo exports few of its errors.
+// These match the lines of errors. Only the text is left of an error with fixes, and kgo exports few of its errors.
 var (
 	ofPartition = lazyregexp.New(`^([\w.-]+-\d+): (.+)$`)
 	ofTimeout   = lazyregexp.New(`did not answer in time|does not answer`)

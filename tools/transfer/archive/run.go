@@ -204,7 +204,7 @@ func (r *Run) HasRecordsOf(names []string) error {
 func (r *Run) Gaps() []string {
 	gaps := []string{}
 	for _, text := range slices.Concat(r.Lacks, r.GroupLacks) {
-		gaps = append(gaps, "the backup lacks "+text)
+		gaps = append(gaps, "the backup is missing "+text)
 	}
 	for _, t := range r.Topics {
 		if err := t.Incomplete(); err != nil {
@@ -238,14 +238,14 @@ func (t *Topic) Incomplete() error {
 	for i, p := range t.Partitions {
 		switch {
 		case p.Lacks != "":
-			errs = append(errs, fmt.Errorf("%s-%d: the backup lacks the records from offset %d on: %s", t.Name, i, p.End, p.Lacks))
+			errs = append(errs, fmt.Errorf("%s-%d: the backup is missing the records from offset %d on: %s", t.Name, i, p.End, p.Lacks))
 		case p.Gap > 0:
-			errs = append(errs, fmt.Errorf("%s-%d: the backup lacks the offsets %d-%d, which were deleted faster than the run could copy them; "+
+			errs = append(errs, fmt.Errorf("%s-%d: the backup is missing the offsets %d-%d, which were deleted faster than the run could copy them; "+
 				"results that an application has made of them may be missing too", t.Name, i, p.Start-p.Gap, p.Start-1))
 		}
 	}
 	if len(errs) > shown+1 {
-		errs = append(errs[:shown], fmt.Errorf("%s: the backup lacks records of %d more partitions", t.Name, len(errs)-shown))
+		errs = append(errs[:shown], fmt.Errorf("%s: the backup is missing records of %d more partitions", t.Name, len(errs)-shown))
 	}
 	return errors.Join(errs...)
 }

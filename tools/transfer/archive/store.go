@@ -59,7 +59,7 @@ type Store struct {
 // Open opens a folder or the URL of a store. It contacts nothing. `getenv` has the store's credentials.
 func Open(place string, getenv func(string) string) (*Store, error) {
 	if mistypedURL.MatchString(place) { // the backup would be on this machine, and not in the bucket
-		return nil, errors.New("a URL needs two slashes, as in s3://bucket/prefix; write ./ before a folder with such a name")
+		return nil, errors.New("a URL needs two slashes, as in s3://bucket/prefix; write ./ before a directory with such a name")
 	}
 	if !strings.Contains(place, "://") {
 		place, err := filepath.Abs(place)

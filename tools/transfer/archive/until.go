@@ -172,7 +172,7 @@ func (sp *span) doubtAboutEnds(ends []int64) error {
 	isSameLog := sp.next != nil && sp.next.IsSameLog(sp.after) && len(sp.next.Partitions) == len(ends)
 	for i, p := range sp.after.Partitions {
 		if ends[i] == p.End && (!isSameLog || sp.next.Partitions[i].End > p.End) {
-			return fmt.Errorf("%s may lack records after %s: the chosen time is while a run was active, and the next run has lost older records",
+			return fmt.Errorf("%s may be missing records after %s: the chosen time is while a run was active, and the next run has lost older records",
 				sp.after.Name, timeText(sp.after.Time))
 		}
 	}
@@ -189,7 +189,7 @@ func doubtAboutStarts(before, after *Topic, ends []int64, isNew bool) error {
 		hasUnseenStart := i >= len(before.Partitions) && p.Start > 0
 		mayBeLostLater := isSuspect || p.Gap > 0
 		if hasUnseenStart && mayBeLostLater && !after.IsPurged() {
-			return fmt.Errorf("%s-%d lacks the offsets 0-%d, which were deleted before a run saw them, perhaps after the chosen time",
+			return fmt.Errorf("%s-%d is missing the offsets 0-%d, which were deleted before a run saw them, perhaps after the chosen time",
 				after.Name, i, p.Start-1)
 		}
 	}
@@ -257,7 +257,7 @@ func (s *Store) selectUntil(ctx context.Context, sp *span, at time.Time, hasEarl
 	}
 	if after == nil {
 		selected := &Selection{Topic: before, Run: sp.run, Parts: []*Topic{before}}
-		selected.Doubt = fmt.Errorf("%s was deleted before the next run, so the backup lacks its records after %s", before.Name, timeText(before.Time))
+		selected.Doubt = fmt.Errorf("%s was deleted before the next run, so the backup is missing its records after %s", before.Name, timeText(before.Time))
 		return selected, nil
 	}
 	before = cmp.Or(before, &Topic{})
@@ -428,7 +428,7 @@ func join(before, after *Topic, ends []int64, hasEarlierOffsets bool) *Selection
 func (s *Selection) setDoubt(holes, compacted []int) {
 	if len(holes) > 0 {
 		i := holes[0]
-		s.Doubt = fmt.Errorf("%s-%d lacks the offsets %d-%d, which were deleted between two runs (partitions with such a gap: %d)",
+		s.Doubt = fmt.Errorf("%s-%d is missing the offsets %d-%d, which were deleted between two runs (partitions with such a gap: %d)",
 			s.Name, i, s.Parts[0].Partitions[i].End, s.Parts[1].Partitions[i].Start-1, len(holes))
 	}
 	if len(compacted) > 0 {

@@ -50,7 +50,7 @@ func (s Status) Age() time.Duration { return time.Duration(s.AgeSeconds) * time.
 func (s Status) Check(maxAge time.Duration) error {
 	fix := "check the job that runs gregor backup"
 	if s.Incomplete > 0 {
-		fix = "'gregor backup list' shows what the later runs lack"
+		fix = "'gregor backup list' shows what the later runs are missing"
 	}
 	switch {
 	case s.Run == 0:

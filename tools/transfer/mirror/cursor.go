@@ -106,7 +106,7 @@ func (c *cursor) checkTombstones(d continuity.Decision, now time.Time) error {
 	if isExcused || !c.tombstoneLife.MayMissTombstone(d, behind) {
 		return nil
 	}
-	return stopf("the copy is behind by about delete.retention.ms or more, so the source may have removed tombstones that it lacks; %s", fixByReplacing)
+	return stopf("the copy is behind by about delete.retention.ms or more, so the source may have removed tombstones that it does not have; %s", fixByReplacing)
 }
 
 // advance records that the destination has stored a write.

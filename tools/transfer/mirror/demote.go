@@ -58,7 +58,7 @@ func (d *demotion) run(ctx context.Context) ([]Demoted, error) {
 	d.noticeTopicsWithoutSource(s)
 	differences, err := d.findDifferences(ctx, s, pairs)
 	if err == nil && len(differences) > 0 && d.Save == nil {
-		err = errors.New("some topics have records that the source may lack; add --save-to with the place of a backup for them")
+		err = errors.New("some topics have records that the source may not have; add --save-to with the place of a backup for them")
 	}
 	if err == nil {
 		err = checkProtection(pairs, differences)
@@ -119,7 +119,7 @@ func (d *demotion) chooseDemoted(s *survey, last reports) (pairs []*pair, _ erro
 func (d *demotion) noticeTopicsWithoutSource(s *survey) {
 	names := slices.DeleteFunc(s.destination.openTopics(), func(name string) bool { return s.pairs[name] != nil })
 	if len(names) > 0 {
-		d.Notice(fmt.Sprintf("These topics stay open, because the source lacks them: %s. "+
+		d.Notice(fmt.Sprintf("These topics stay open, because the source does not have them: %s. "+
 			"A mirror's --remove-access removes nothing until you delete them, or name them in its --exclude.", group.ShortList(names, ", ")))
 	}
 }

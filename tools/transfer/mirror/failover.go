@@ -90,7 +90,7 @@ func (f *failover) choose(ctx context.Context, chosen Selection) error {
 	}
 	for _, name := range chosen.Names {
 		if !slices.Contains(namesOf(f.pairs), name) {
-			return fmt.Errorf("%q is no closed copy; 'gregor mirror status' lists the copies", name)
+			return fmt.Errorf("%q is not a closed copy; 'gregor mirror status' lists the copies", name)
 		}
 	}
 	if len(f.pairs) == 0 {
@@ -114,7 +114,7 @@ func (f *failover) describeLoss(ctx context.Context) {
 		case r.IsOrphaned:
 			continue
 		case r.IsSourceLost && r.IsOutdated:
-			f.notice(p.name + " lacks the records that the source has got since it lost its topics.")
+			f.notice(p.name + " is missing the records that the source has got since it lost its topics.")
 		case r.IsSourceLost:
 		case r.Time.IsZero() && p.origin.era == 0: // with an era, it has records of its own
 			f.notice(p.name + " has no report of a mirror, so it may still be in its first copy.")
@@ -124,9 +124,9 @@ func (f *failover) describeLoss(ctx context.Context) {
 			f.notice(fmt.Sprintf("%s had stopped: %s.", p.name, r.Problem))
 		case r.CompleteAt.IsZero():
 			f.notice(p.name + " was still in its first copy at the mirror's last report. " +
-				"If it replaces an earlier topic, groups do not repeat the results that it lacks, unless you reset them.")
+				"If it replaces an earlier topic, groups do not repeat the results that it does not have, unless you reset them.")
 		case r.SkippedAt.After(r.OffsetsAt):
-			f.notice(p.name + " lacks records that the source deleted before they were copied. Groups that repeat their work do not get these.")
+			f.notice(p.name + " is missing records that the source deleted before they were copied. Groups that repeat their work do not get these.")
 		}
 		offsetsProblem = cmp.Or(offsetsProblem, r.OffsetsProblem)
 		records, offsets = earliest(records, r.CompleteAt), earliest(offsets, r.OffsetsAt)
@@ -249,7 +249,7 @@ func (f *failover) skipSchemaIDs(ctx context.Context, ends map[string][]int64) e
 	if err != nil {
 		return fmt.Errorf("topic %s: %w", ids.SchemasTopic, err)
 	}
-	f.notice(fmt.Sprintf("The schema registry skips %d ids, because clients may still use those of schemas that the copy lacks.", skipped))
+	f.notice(fmt.Sprintf("The schema registry skips %d ids, because clients may still use those of schemas that the copy does not have.", skipped))
 	return nil
 }
 

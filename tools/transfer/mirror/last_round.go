@@ -150,7 +150,7 @@ func (p *promotion) checkAllCommitted(ctx context.Context, now *stillState) erro
 	}
 	for _, e := range listEnds(now.ends, ends, "") {
 		if e.SourceEnd > e.End {
-			return fmt.Errorf("%s-%d has records on the source that its followers lack", e.Topic, e.Partition)
+			return fmt.Errorf("%s-%d has records on the source that its followers do not have", e.Topic, e.Partition)
 		}
 	}
 	return nil

@@ -103,7 +103,7 @@ func (r *newerGroups) add(t *Copied, present []presentOffset) error {
 		case o.hasMembers:
 			r.note("The group %s has members, so it gets no offsets in %s. Its reset policy applies.", o.Group, t.Topic)
 		default:
-			r.note("The run lacks offsets of %s in %s. The group begins at the log start there, so that it skips nothing.", o.Group, t.Topic)
+			r.note("The run is missing offsets of %s in %s. The group begins at the log start there, so that it skips nothing.", o.Group, t.Topic)
 			start := archive.Offset{Group: o.Group, Queue: o.Queue, Partition: o.Partition, Offset: t.Partitions[o.Partition].Start}
 			r.starts[t][o.Group] = append(r.starts[t][o.Group], start)
 			t.Groups = append(t.Groups, o.Group)

@@ -58,7 +58,7 @@ func (r *restorer) restoreOffsets(ctx context.Context, selected []*archive.Selec
 	var list []SavedOffset
 	var errs []error
 	for _, text := range r.run.GroupLacks {
-		errs = append(errs, errors.New("the backup lacks "+text))
+		errs = append(errs, errors.New("the backup is missing "+text))
 	}
 	for _, s := range selected {
 		lines, err := r.restoreOffsetsIn(ctx, s)

@@ -146,7 +146,7 @@ func (r *restorer) addRedriveNotes(ctx context.Context, letters *Copied) error {
 	case err != nil || saved == nil || letters.source.Span() == 0:
 		return err
 	case keptID == nil && saved.Time.IsZero():
-		problem = "the backup lacks the records of " + savedName + "; choose the letters with --since"
+		problem = "the backup is missing the records of " + savedName + "; choose the letters with --since"
 	case keptID != nil && *keptID != saved.ID && !saved.IsRestoredAs(*keptID) && saved.Span() > 0:
 		problem = "the cluster's " + name + " is not the saved topic; restore that one with --replace, unless it has newer notes"
 	default:
@@ -212,7 +212,7 @@ func (r *restorer) noteMissingQueueTopics(ctx context.Context, queue string) {
 		}
 		found, err := admin.FindTopics(ctx, r.cl, name)
 		if err == nil && found[name].ErrorCode == kerr.UnknownTopicOrPartition.Code {
-			r.note("The queue %s needs the topic %s, which the cluster lacks. 'gregor restore %[2]s' brings it back.", queue, name)
+			r.note("The queue %s needs the topic %s, which the cluster does not have. 'gregor restore %[2]s' brings it back.", queue, name)
 			return
 		}
 	}

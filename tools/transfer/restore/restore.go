@@ -299,7 +299,7 @@ func (r *restorer) summarize() error {
 		lacks = append(lacks, r.run.GroupLacks...)
 	}
 	for _, text := range lacks {
-		errs = append(errs, errors.New("the backup lacks "+text))
+		errs = append(errs, errors.New("the backup is missing "+text))
 	}
 	for _, t := range r.topics {
 		errs = append(errs, t.err)

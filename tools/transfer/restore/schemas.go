@@ -57,6 +57,6 @@ func (r *restorer) noteMissingSchemas(ctx context.Context) {
 		return
 	}
 	if found, err := admin.FindTopics(ctx, r.cl, ids.SchemasTopic); err == nil && found[ids.SchemasTopic].ErrorCode == kerr.UnknownTopicOrPartition.Code {
-		r.note("The cluster lacks the schemas of the backup. Restore the topic %s too, before a producer registers a schema.", ids.SchemasTopic)
+		r.note("The cluster is missing the schemas of the backup. Restore the topic %s too, before a producer registers a schema.", ids.SchemasTopic)
 	}
 }

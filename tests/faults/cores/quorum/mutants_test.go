@@ -97,7 +97,7 @@ var brokenDisks = []struct {
 	disk func(vfs.FS) vfs.FS
 }{
 	{"vote without fsync", func(fs vfs.FS) vfs.FS { return &brokenDisk{FS: fs, skipSync: "quorum-state"} }},
-	{"vote renamed without fsync of its folder", func(fs vfs.FS) vfs.FS { return &brokenDisk{FS: fs, skipDirSync: "quorum-state"} }},
+	{"vote renamed without fsync of its directory", func(fs vfs.FS) vfs.FS { return &brokenDisk{FS: fs, skipDirSync: "quorum-state"} }},
 	{"log acknowledged before fsync", func(fs vfs.FS) vfs.FS { return &brokenDisk{FS: fs, skipSync: ".log"} }},
 	{"a failed fsync is ignored", func(fs vfs.FS) vfs.FS { return &brokenDisk{FS: fs, ignoreSync: ".log"} }}, // the PostgreSQL bug called fsyncgate
 }

@@ -177,7 +177,7 @@ var faultNames = [faultCount]string{"a message stalls", "a connection breaks", "
 	"the clocks of the brokers drift", "records are deleted", "a broker refuses a batch of a producer without idempotence",
 	"eligible leader replicas are turned on", "all brokers fail at once", "a link is slow", "a process is starved", "metadata arrives late", "all controllers are down",
 	"an operator elects another leader", "a broker gives up a request to the controller", "a slow leader is replaced",
-	"a leader that stalls or lacks links is replaced", "a replaced leader gets requests", "a write with acks=1 is held",
+	"a leader that stalls or is missing links is replaced", "a replaced leader gets requests", "a write with acks=1 is held",
 	"a write waits for a leadership transfer",
 	"a leader without a lease acknowledges a write", "the kernel writes dirty files",
 	"all brokers fail after the leader has truncated its log",

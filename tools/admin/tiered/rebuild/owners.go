@@ -26,7 +26,7 @@ const (
 // checkOwners returns an error if another cluster is seen to run: it renews its remote.Mark, or adds segments to the topics.
 // Apache Kafka writes no mark.
 func (r *restorer) checkOwners(ctx context.Context, store *remote.Storage, notice func(string)) error {
-	const cure = "stop that cluster, restore from a copy of the store, or add --take-over"
+	const fix = "stop that cluster, restore from a copy of the store, or add --take-over"
 	topics := slices.DeleteFunc(r.with(Possible), func(t *Topic) bool { return t.exists })
 	if len(topics) == 0 {
 		return nil
@@ -52,7 +52,7 @@ func (r *restorer) checkOwners(ctx context.Context, store *remote.Storage, notic
 			if is, err := store.ReadMark(ctx, owner); err != nil {
 				return fmt.Errorf("%s: %w", store, err)
 			} else if is != was && is.PeriodMs > 0 {
-				return fmt.Errorf("broker %d of the cluster %q runs and uses this store: %s", is.Broker, owner, cure)
+				return fmt.Errorf("broker %d of the cluster %q runs and uses this store: %s", is.Broker, owner, fix)
 			}
 		}
 	}
@@ -60,7 +60,7 @@ func (r *restorer) checkOwners(ctx context.Context, store *remote.Storage, notic
 		if grown, err := t.hasGrown(ctx, store); err != nil {
 			return fmt.Errorf("%s: %w", store, err)
 		} else if grown {
-			return fmt.Errorf("another cluster still copies segments of the topic %s: %s", t.Topic, cure)
+			return fmt.Errorf("another cluster still copies segments of the topic %s: %s", t.Topic, fix)
 		}
 	}
 	return nil

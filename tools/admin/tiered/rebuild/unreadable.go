@@ -51,11 +51,11 @@ func (p *Partition) checkManifests() error {
 		if o.Uploaded || o.RecordsKey() == "" || int64(o.Start) < p.Start || o.Start < p.deletedBefore || view.Has(o.Start) {
 			continue
 		}
-		cure := "recover the manifest, and run the command again"
+		fix := "recover the manifest, and run the command again"
 		if int64(o.Start) >= p.End {
-			cure = "new records get their offsets, so recover the manifest before the restore. If the copy was interrupted, there is none: save the object, and move it out of the store"
+			fix = "new records get their offsets, so recover the manifest before the restore. If the copy was interrupted, there is none: save the object, and move it out of the store"
 		}
-		return admin.PartitionError(p.id.TopicPartition, fmt.Errorf("the records from offset %d on are left out, because %s has no manifest; %s", o.Start, o.RecordsKey(), cure))
+		return admin.PartitionError(p.id.TopicPartition, fmt.Errorf("the records from offset %d on are left out, because %s has no manifest; %s", o.Start, o.RecordsKey(), fix))
 	}
 	return nil
 }
