@@ -11,6 +11,9 @@ import (
 	"net/url"
 	"strconv"
 	"time"
+
+	collectorpb "go.opentelemetry.io/proto/slim/otlp/collector/metrics/v1"
+	"google.golang.org/protobuf/proto"
 )
 
 // maxResponse is the most bytes of a response that are read.
@@ -68,18 +71,10 @@ func withoutURL(err error) error {
 func outcomeOf(resp *http.Response, body []byte, now time.Time) (o outcome) {
 	switch code := resp.StatusCode; {
 	case code/100 == 2:
-		_ = eachNested(body, []int{1}, func(partialSuccess []byte) error { // a body that cannot be read reports no rejection
-			return each(partialSuccess, func(field int, number uint64, text []byte) error {
-				switch field {
-				case 1:
-					o.rejected = int64(min(number, math.MaxInt32))
-				case 2:
-					o.warning = cut(text)
-				}
-				return nil
-			})
-		})
-		return o
+		var response collectorpb.ExportMetricsServiceResponse
+		_ = proto.Unmarshal(body, &response) // a body that cannot be read reports no rejection
+		partial := response.GetPartialSuccess()
+		return outcome{rejected: int64(min(uint64(partial.GetRejectedDataPoints()), math.MaxInt32)), warning: cut(partial.GetErrorMessage())}
 	case code == http.StatusUnauthorized || code == http.StatusForbidden: // the body may repeat the secret
 		return outcome{err: fmt.Errorf("HTTP status %d: correct gregor.client.metrics.otlp.headers", code)}
 	case code == http.StatusTooManyRequests || code >= http.StatusBadGateway && code <= http.StatusGatewayTimeout:
@@ -87,7 +82,7 @@ func outcomeOf(resp *http.Response, body []byte, now time.Time) (o outcome) {
 	}
 	o.err = fmt.Errorf("HTTP status %d", resp.StatusCode)
 	_ = eachNested(body, []int{2}, func(statusMessage []byte) error { // a proxy's body is not a Status message
-		o.err = fmt.Errorf("HTTP status %d: %s", resp.StatusCode, cut(statusMessage))
+		o.err = fmt.Errorf("HTTP status %d: %s", resp.StatusCode, cut(string(statusMessage)))
 		return nil
 	})
 	return o

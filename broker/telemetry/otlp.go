@@ -1,12 +1,16 @@
 package telemetry
 
 import (
-	"encoding/binary"
 	"errors"
 	"maps"
-	"math"
 	"slices"
 	"strconv"
+	"strings"
+
+	commonpb "go.opentelemetry.io/proto/slim/otlp/common/v1"
+	metricspb "go.opentelemetry.io/proto/slim/otlp/metrics/v1"
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
 )
 
 // ErrInvalid means that metrics are not in the format of OpenTelemetry.
@@ -36,24 +40,32 @@ const (
 	maxText       = 256
 )
 
+// maxPointBytes limits a data point that is decoded. Those of Kafka's clients have a few hundred bytes.
+const maxPointBytes = 8 << 10
+
 // parse returns the gauges and sums in an OpenTelemetry MetricsData message, but at most `limit`
 // metrics. Other kinds of metrics are left out; Kafka's clients do not send them.
+//
+// It decodes one data point at a time. The library has no limit for its memory, and allocates a struct of over
+// 100 bytes for an empty message of two bytes.
 func parse(data []byte, limit int) (out []Series, err error) {
 	err = eachNested(data, []int{1, 2, 2}, func(metric []byte) error { // ResourceMetrics, ScopeMetrics, Metric
 		name := ""
-		return each(metric, func(field int, _ uint64, b []byte) error {
+		return each(metric, func(field int, b []byte) error {
 			switch field {
 			case 1:
-				name = cut(b)
+				name = cut(string(b))
 			case 5, 7: // Gauge, Sum
-				return eachNested(b, []int{1}, func(point []byte) error {
-					if len(out) == limit {
+				return eachNested(b, []int{1}, func(encoded []byte) error {
+					if len(out) == limit || len(encoded) > maxPointBytes {
 						return nil
 					}
-					s, err := parsePoint(point)
-					s.Name = name
-					out = append(out, s)
-					return err
+					var point metricspb.NumberDataPoint
+					if proto.Unmarshal(encoded, &point) != nil {
+						return ErrInvalid
+					}
+					out = append(out, seriesOf(name, &point))
+					return nil
 				})
 			}
 			return nil
@@ -62,62 +74,32 @@ func parse(data []byte, limit int) (out []Series, err error) {
 	return out, err
 }
 
-// The function eachNested finds the nested messages at a path and calls f() for each of them. The path is
-// a list of field numbers.
-func eachNested(b []byte, path []int, f func([]byte) error) error {
-	return each(b, func(field int, _ uint64, inner []byte) error {
-		switch {
-		case field != path[0] || inner == nil:
-			return nil
-		case len(path) == 1:
-			return f(inner)
-		}
-		return eachNested(inner, path[1:], f)
-	})
+func seriesOf(name string, point *metricspb.NumberDataPoint) Series {
+	s := Series{Name: name, Value: point.GetAsDouble() + float64(point.GetAsInt())} // at most one is set
+	for _, a := range point.Attributes[:min(len(point.Attributes), maxAttributes)] {
+		s.Attributes = append(s.Attributes, [2]string{cut(a.Key), textOf(a.Value)})
+	}
+	return s
 }
 
-// parsePoint decodes a NumberDataPoint.
-func parsePoint(b []byte) (s Series, err error) {
-	err = each(b, func(field int, n uint64, inner []byte) error {
-		switch field {
-		case 4:
-			s.Value = math.Float64frombits(n)
-		case 6:
-			s.Value = float64(int64(n))
-		case 7:
-			if len(s.Attributes) < maxAttributes {
-				a, err := parseAttribute(inner)
-				s.Attributes = append(s.Attributes, a)
-				return err
-			}
-		}
-		return nil
-	})
-	return s, err
+func textOf(value *commonpb.AnyValue) string {
+	switch v := value.GetValue().(type) {
+	case *commonpb.AnyValue_BoolValue:
+		return strconv.FormatBool(v.BoolValue)
+	case *commonpb.AnyValue_IntValue:
+		return strconv.FormatInt(v.IntValue, 10)
+	case *commonpb.AnyValue_DoubleValue:
+		return strconv.FormatFloat(v.DoubleValue, 'g', -1, 64)
+	}
+	return cut(value.GetStringValue())
 }
 
-// parseAttribute decodes a KeyValue.
-func parseAttribute(b []byte) (a [2]string, err error) {
-	err = each(b, func(field int, _ uint64, inner []byte) error {
-		if field == 1 {
-			a[0] = cut(inner)
-			return nil
-		}
-		return each(inner, func(kind int, n uint64, text []byte) error {
-			switch kind {
-			case 1:
-				a[1] = cut(text)
-			case 2:
-				a[1] = strconv.FormatBool(n != 0)
-			case 3:
-				a[1] = strconv.FormatInt(int64(n), 10)
-			case 4:
-				a[1] = strconv.FormatFloat(math.Float64frombits(n), 'g', -1, 64)
-			}
-			return nil
-		})
-	})
-	return a, err
+// cut limits a text to maxText bytes. A shortened text is a copy, so that the rest can be freed.
+func cut(text string) string {
+	if len(text) > maxText {
+		return strings.Clone(text[:maxText])
+	}
+	return text
 }
 
 // withAttributes returns a MetricsData message with more attributes: each of its ResourceMetrics messages
@@ -129,10 +111,10 @@ func withAttributes(data []byte, who Client) (out []byte, err error) {
 	}
 	err = eachNested(data, []int{1}, func(metrics []byte) error {
 		resource, others := slices.Clone(attributes), []byte(nil)
-		err := each(metrics, func(field int, _ uint64, b []byte) error {
+		err := each(metrics, func(field int, b []byte) error {
 			if field == 1 {
 				resource = append(resource, b...)
-			} else if b != nil {
+			} else {
 				others = appendBytes(others, field, b)
 			}
 			return nil
@@ -145,51 +127,37 @@ func withAttributes(data []byte, who Client) (out []byte, err error) {
 
 // appendBytes appends a field that has a length to a Protocol Buffers message.
 func appendBytes(to []byte, field int, b []byte) []byte {
-	to = binary.AppendUvarint(to, uint64(field)<<3|2)
-	return append(binary.AppendUvarint(to, uint64(len(b))), b...)
+	return protowire.AppendBytes(protowire.AppendTag(to, protowire.Number(field), protowire.BytesType), b)
 }
 
-func cut(b []byte) string { return string(b[:min(len(b), maxText)]) }
+// eachNested calls f for each nested message at a path of field numbers.
+func eachNested(b []byte, path []int, f func([]byte) error) error {
+	return each(b, func(field int, inner []byte) error {
+		switch {
+		case field != path[0]:
+			return nil
+		case len(path) == 1:
+			return f(inner)
+		}
+		return eachNested(inner, path[1:], f)
+	})
+}
 
-// each iterates over the fields of a Protocol Buffers message and calls f for each field. f gets
-// either a number or bytes, depending on the type of the field.
-func each(b []byte, f func(field int, number uint64, bytes []byte) error) error {
+// each calls f for each field of a Protocol Buffers message that is a text or a message.
+func each(b []byte, f func(field int, content []byte) error) error {
 	for len(b) > 0 {
-		tag, n := binary.Uvarint(b)
-		if n <= 0 || tag>>3 == 0 || tag>>3 > math.MaxInt32 {
+		field, kind, size := protowire.ConsumeField(b)
+		if size < 0 {
 			return ErrInvalid
 		}
-		b = b[n:]
-		var number uint64
-		var bytes []byte
-		switch size := 0; tag & 7 {
-		case 0:
-			if number, size = binary.Uvarint(b); size <= 0 {
-				return ErrInvalid
+		if kind == protowire.BytesType {
+			_, _, tagSize := protowire.ConsumeTag(b)
+			content, _ := protowire.ConsumeBytes(b[tagSize:])
+			if err := f(int(field), content); err != nil {
+				return err
 			}
-			b = b[size:]
-		case 1:
-			if len(b) < 8 {
-				return ErrInvalid
-			}
-			number, b = binary.LittleEndian.Uint64(b), b[8:]
-		case 2:
-			length, size := binary.Uvarint(b)
-			if size <= 0 || length > uint64(len(b)-size) {
-				return ErrInvalid
-			}
-			bytes, b = b[size:size+int(length)], b[size+int(length):]
-		case 5:
-			if len(b) < 4 {
-				return ErrInvalid
-			}
-			number, b = uint64(binary.LittleEndian.Uint32(b)), b[4:]
-		default:
-			return ErrInvalid
 		}
-		if err := f(int(tag>>3), number, bytes); err != nil {
-			return err
-		}
+		b = b[size:]
 	}
 	return nil
 }
