@@ -35,32 +35,36 @@ func OpenAWSIdentity(options map[string]string, host string, getenv func(string)
 	}
 	identity := &AWSIdentity{}
 	return identity, objects.ReadEnvironment(getenv, func(set *objects.Settings) {
-		s := awsSources{Settings: set, client: newClient(set, nil), profile: readAWSProfile(set)}
+		s := awsSources{Settings: set, client: newClient(set, nil), profile: readAWSProfile(set, options["awsProfileName"])}
 		s.loopback = isLoopback(&url.URL{Host: net.JoinHostPort(host, "0")})
 		class := ""
-		if name := options["awsProfileName"]; name != "" {
-			class, s.profile.name, s.profile.variable = "ProfileCredentialsProvider", name, "awsProfileName"
-			s.profile = s.profile.read()
+		if options["awsProfileName"] != "" {
+			class = profileClass
 		}
 		s.region = cmp.Or(options["awsStsRegion"], set.Variable("AWS_REGION", "AWS_DEFAULT_REGION"), s.profile.Region, "us-east-1")
 		if !objects.IsWord(s.region) {
 			set.Fail("awsStsRegion, AWS_REGION or the profile's region is invalid: write a region such as eu-west-1")
 		}
-		source, _ := s.find(class)
-		if source.provider == nil {
+		source := s.find(class)
+		if source.provider == nil && class != "" {
+			set.Fail("awsProfileName names the profile %s, which has no credentials: add them, or remove the option", s.profile.name)
+		} else if source.provider == nil {
 			set.Fail("there are no credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or name a profile with awsProfileName")
 		}
 		identity.keys = s.cached(source)
 		if options["awsRoleArn"] != "" {
-			identity.keys = s.cached(s.assumeRole(identity.keys, options))
+			identity.keys = s.cached(s.assumeRole(identity.keys, class, options))
 		}
 	})
 }
 
-func (s awsSources) assumeRole(with *awsKeys, options map[string]string) awsSource {
-	service := s.stsOptions()
+func (s awsSources) assumeRole(with *awsKeys, class string, options map[string]string) awsSource {
+	service, _, err := s.load(context.Background(), class)
+	if err != nil {
+		s.Fail("the configuration of Amazon's tools is invalid (%w): correct it", err)
+	}
 	service.Credentials = with
-	role := stscreds.NewAssumeRoleProvider(sts.New(service, sts.WithAPIOptions(requireKeys)), options["awsRoleArn"], func(o *stscreds.AssumeRoleOptions) {
+	role := stscreds.NewAssumeRoleProvider(sts.NewFromConfig(service), options["awsRoleArn"], func(o *stscreds.AssumeRoleOptions) {
 		// The name is a part of the principal, which must not change when a connection logs in again.
 		o.RoleSessionName, o.ExternalID = cmp.Or(options["awsRoleSessionName"], "gregor"), optional(options["awsRoleExternalId"])
 	})

@@ -14,7 +14,7 @@ func TestAzureListsAndErrors(t *testing.T) {
 	const sas = "sig=hush%2Bsig%3D&sv=2021"
 	const modified = "<Last-Modified>Fri, 02 Jan 2026 03:04:05 GMT</Last-Modified>"
 	crc := base64.StdEncoding.EncodeToString(binary.LittleEndian.AppendUint64(nil, crc64.Checksum([]byte("data"), crc64.MakeTable(0x9a6c9329ac4bc9b5))))
-	store := open(t, options("azure://a/c?endpoint="+script(t, []string{"X-Ms-Content-Crc64", "Content-Md5", "X-Ms-Delete-Snapshots"},
+	store := open(t, options(t, "azure://a/c?endpoint="+script(t, []string{"X-Ms-Content-Crc64", "Content-Md5", "X-Ms-Delete-Snapshots"},
 		exchange{"GET /c?comp=list&maxresults=1000&prefix=p&restype=container&" + sas, 200, "", "\uFEFF<?xml version=\"1.0\" encoding=\"utf-8\"?><EnumerationResults><Blobs/><NextMarker>2!=</NextMarker></EnumerationResults>"},
 		exchange{"GET /c?comp=list&marker=2%21%3D&maxresults=1000&prefix=p&restype=container&" + sas, 503, "X-Ms-Error-Code: ServerBusy", ""},
 		exchange{"GET /c?comp=list&marker=2%21%3D&maxresults=1000&prefix=p&restype=container&" + sas, 200, "", `<EnumerationResults><Blobs>

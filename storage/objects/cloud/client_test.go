@@ -170,9 +170,9 @@ const (
 // everyService returns a store of each service at an endpoint.
 func everyService(t *testing.T, endpoint string) []objects.Store {
 	return []objects.Store{
-		open(t, options("s3://b?endpoint="+endpoint, strings.Fields(s3Keys)...)),
-		open(t, options("gs://b?endpoint="+endpoint, googleKeys)),
-		open(t, options("azure://a/b?endpoint="+endpoint, azureKeys)),
+		open(t, options(t, "s3://b?endpoint="+endpoint, strings.Fields(s3Keys)...)),
+		open(t, options(t, "gs://b?endpoint="+endpoint, googleKeys)),
+		open(t, options(t, "azure://a/b?endpoint="+endpoint, azureKeys)),
 	}
 }
 
@@ -225,7 +225,7 @@ func TestTrustInCertificates(t *testing.T) {
 	server.StartTLS()
 	defer server.Close()
 	with := func(setting string) objects.Store {
-		return open(t, options("s3://tiered?endpoint="+server.URL, "AWS_ACCESS_KEY_ID="+objectstest.AccessKeyID, "AWS_SECRET_ACCESS_KEY=x", setting))
+		return open(t, options(t, "s3://tiered?endpoint="+server.URL, "AWS_ACCESS_KEY_ID="+objectstest.AccessKeyID, "AWS_SECRET_ACCESS_KEY=x", setting))
 	}
 	wantError(t, put(t, with("AWS_CA_BUNDLE="), "key", nil), "certificate")
 	must(t, put(t, with("AWS_CA_BUNDLE="+file(t, toPEM("CERTIFICATE", server.Certificate().Raw))), "key", nil))

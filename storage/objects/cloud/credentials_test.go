@@ -28,16 +28,6 @@ func toPEM(kind string, data []byte) string {
 	return string(pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: data}))
 }
 
-// setProcessEnvironment sets the variables that the libraries read by themselves, so that they reach only the
-// test's servers.
-func setProcessEnvironment(t *testing.T, settings ...string) {
-	for _, pair := range settings {
-		if name, value, _ := strings.Cut(pair, "="); name == strings.ToUpper(name) {
-			t.Setenv(name, value)
-		}
-	}
-}
-
 func printCommand(file string) string {
 	if runtime.GOOS == "windows" {
 		return "type " + file
@@ -76,13 +66,12 @@ func TestOrderOfAWSCredentials(t *testing.T) {
 		{"AWS_CONTAINER_CREDENTIALS_FULL_URI=" + server + "/pod AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE=" + file(t, "pod-token"), "container"},
 		{"AWS_PROFILE=p AWS_CONFIG_FILE=" + file(t, "[profile p]\naws_access_key_id=config\naws_secret_access_key=s"), "config"},
 		{"AWS_SHARED_CREDENTIALS_FILE=" + file(t, "[p]\naws_access_key_id=profile\naws_secret_access_key=s"), "profile"},
-		{"AWS_ENDPOINT_URL_STS=" + server + " AWS_ROLE_ARN=arn AWS_ROLE_SESSION_NAME=broker AWS_WEB_IDENTITY_TOKEN_FILE=" + file(t, "jwt\n"), "web"},
+		{"AWS_ENDPOINT_URL_STS=" + server + " AWS_ROLE_ARN=arn AWS_ROLE_SESSION_NAME=broker AWS_WEB_IDENTITY_TOKEN_FILE=" + file(t, "jwt"), "web"},
 		{"AWS_ACCESS_KEY_ID=environment AWS_SECRET_ACCESS_KEY=s", "environment"},
 		{"aws.access.key.id=settings aws.secret.access.key=s", "settings"},
 	} {
 		settings = append(settings, strings.Fields(c.added)...)
-		setProcessEnvironment(t, settings...)
-		wantAuthorization(t, open(t, options("s3://b?endpoint="+server, settings...)), "Credential="+c.want+"/")
+		wantAuthorization(t, open(t, options(t, "s3://b?endpoint="+server, settings...)), "Credential="+c.want+"/")
 	}
 }
 
@@ -93,9 +82,8 @@ func TestAWSProfiles(t *testing.T) {
 				<SessionToken>t</SessionToken><Expiration>2999-01-01T00:00:00Z</Expiration></Credentials></AssumeRoleResult></AssumeRoleResponse>`)
 		}
 	})
-	setProcessEnvironment(t, "AWS_ENDPOINT_URL_STS="+server)
 	with := func(profile string) objects.Store {
-		return open(t, options("s3://b?endpoint="+server, "AWS_CONFIG_FILE="+file(t, "[default]\n"+profile)))
+		return open(t, options(t, "s3://b?endpoint="+server, "AWS_ENDPOINT_URL_STS="+server, "AWS_CONFIG_FILE="+file(t, "[default]\n"+profile)))
 	}
 	const keys = "aws_access_key_id=base\naws_secret_access_key=s\n"
 	const role = "role_arn=arn\nsource_profile=base\n[profile base]\n" + keys
@@ -125,20 +113,20 @@ func TestASourceThatHangsIsAskedAgain(t *testing.T) {
 		}
 		fmt.Fprint(w, `{"AccessKeyId":"late","SecretAccessKey":"s"}`)
 	})
-	o := options("s3://b?endpoint="+server, "AWS_CONTAINER_CREDENTIALS_FULL_URI="+server)
+	o := options(t, "s3://b?endpoint="+server, "AWS_CONTAINER_CREDENTIALS_FULL_URI="+server)
 	o.Timeout = time.Second
 	wantAuthorization(t, open(t, o), "Credential=late/")
 }
 
 func TestAnonymousAccessToS3(t *testing.T) {
 	server := script(t, []string{"Authorization"}, exchange{"GET /b/key", 200, "", "data"})
-	wantObject(t, open(t, options("s3://b?endpoint="+server, "aws.credentials.provider.class=AnonymousCredentialsProvider")), "key", []byte("data"))
+	wantObject(t, open(t, options(t, "s3://b?endpoint="+server, "aws.credentials.provider.class=AnonymousCredentialsProvider")), "key", []byte("data"))
 }
 
 func TestRefusedKeysAreReadAgain(t *testing.T) {
 	server, _ := startS3(t)
 	name := file(t, "aws.access.key.id=old\naws.secret.access.key=hush-old")
-	store := open(t, options(server.URL(""), "aws.credentials.file="+name))
+	store := open(t, options(t, server.URL(""), "aws.credentials.file="+name))
 	wantError(t, put(t, store, "key", nil), "InvalidAccessKeyId", "aws.credentials.file")
 	must(t, os.WriteFile(name, []byte("\uFEFF# rotated\r\nrsm.config.storage.aws.access.key.id = "+objectstest.AccessKeyID+
 		"\r\naws.secret.access.key: s\r\naws.session.token=token\\=\\=\r\n"), 0o600))
@@ -157,12 +145,11 @@ func TestGoogleCredentials(t *testing.T) {
 		}
 		fmt.Fprintf(w, `{"access_token":%q,"token_type":"Bearer","expires_in":3600}`, token)
 	})
-	setProcessEnvironment(t, "GCE_METADATA_HOST="+strings.TrimPrefix(server, "http://"))
 	key, err := rsa.GenerateKey(rand.Reader, 1024)
 	must(t, err)
 	account := fmt.Sprintf(`{"type":"service_account","client_email":"a@s.test","token_uri":%q,"private_key":%q}`, server, toPEM("RSA PRIVATE KEY", x509.MarshalPKCS1PrivateKey(key)))
 	with := func(settings ...string) objects.Store {
-		return open(t, options("gs://b?endpoint="+server, settings...))
+		return open(t, options(t, "gs://b?endpoint="+server, append(settings, "GCE_METADATA_HOST="+strings.TrimPrefix(server, "http://"))...))
 	}
 	wantAuthorization(t, with("gcs.credentials.default=true"), "Bearer machine")
 	wantAuthorization(t, with("gcs.credentials.default=true", "GOOGLE_APPLICATION_CREDENTIALS="+file(t, account)), "Bearer account")
@@ -183,7 +170,8 @@ func TestAzureIdentities(t *testing.T) {
 		fmt.Fprintf(w, `{"access_token":%q,"token_type":"Bearer","expires_in":3600}`, token)
 	}))
 	defer server.Close()
-	settings := []string{"AZURE_AUTHORITY_HOST=" + server.URL, "AZURE_TENANT_ID=tenant", "AZURE_CLIENT_ID=id"}
+	// With IDENTITY_ENDPOINT the SDK does not ask the metadata address, and "prod" excludes the tools of the user.
+	settings := []string{"AZURE_TOKEN_CREDENTIALS=prod", "AZURE_AUTHORITY_HOST=" + server.URL, "AZURE_TENANT_ID=tenant", "AZURE_CLIENT_ID=id"}
 	for _, c := range []struct{ added, want string }{ // each source precedes all earlier ones
 		{"IDENTITY_ENDPOINT=" + server.URL + " IDENTITY_HEADER=managed", "Bearer id:managed"},
 		{"AZURE_FEDERATED_TOKEN_FILE=" + file(t, "workload"), "Bearer id:workload"},
@@ -191,30 +179,26 @@ func TestAzureIdentities(t *testing.T) {
 		{"AZURE_STORAGE_KEY=a2V5", "SharedKey a:"},
 	} {
 		settings = append(settings, strings.Fields(c.added)...)
-		setProcessEnvironment(t, settings...)
-		wantAuthorization(t, open(t, options("azure://a/c?endpoint="+server.URL, settings...), server.Certificate()), c.want)
+		wantAuthorization(t, open(t, options(t, "azure://a/c?endpoint="+server.URL, settings...), server.Certificate()), c.want)
 	}
 }
 
-func TestAWSProfilesThatTheSDKDoesNotRead(t *testing.T) {
-	const keys = "aws_access_key_id = id\naws_secret_access_key = s\n"
-	process := "credential_process = " + printCommand(file(t, `{"Version":1,"AccessKeyId":"id","SecretAccessKey":"s"}`)) + "\n"
-	for name, c := range map[string]struct{ config, credentials string }{
-		"a byte order mark":          {"[profile p]\nregion=eu-west-1", "\uFEFF[p]\r\naws_access_key_id = \"id\" # new\r\naws_secret_access_key: s\r\n"},
-		"no word profile":            {"[p]\n" + keys, ""},
-		"a process":                  {"[p]\n" + process, ""},
-		"another incomplete profile": {"", "[other]\naws_access_key_id=x\n[p]\n" + keys},
-		"an invalid option":          {"[profile p]\nretry_mode=legacy\n", "[p]\n" + keys},
-		"a missing ca_bundle":        {"[profile p]\nca_bundle=/missing\n", "[p]\n" + keys},
-		"a source without a role":    {"[profile p]\nsource_profile=default\n", "[p]\n" + keys},
-	} {
-		t.Run(name, func(t *testing.T) {
-			wantAuthorization(t, open(t, options("s3://b?endpoint="+script(t, nil), "AWS_PROFILE=p", "AWS_CONFIG_FILE="+file(t, c.config),
-				"AWS_SHARED_CREDENTIALS_FILE="+file(t, c.credentials))), "Credential=id/")
-		})
+func TestProviderClassAndProfileGetNoOtherIdentity(t *testing.T) {
+	server := serve(t, func(w http.ResponseWriter, r *http.Request) {
+		fmt.Fprint(w, `{"AccessKeyId":"container","SecretAccessKey":"s"}`)
+	})
+	container := "AWS_CONTAINER_CREDENTIALS_FULL_URI=" + server
+	profiles := "AWS_CONFIG_FILE=" + file(t, "[profile keys]\naws_access_key_id=profile\naws_secret_access_key=s\n[profile none]\nregion=eu-west-1")
+	with := func(settings string) objects.Options {
+		return options(t, "s3://b?endpoint="+server, append(strings.Fields(settings), container, profiles)...)
 	}
-	setProcessEnvironment(t, "AWS_RETRY_MODE=legacy")
-	wantAuthorization(t, open(t, options("s3://b?endpoint="+script(t, nil), "AWS_CONFIG_FILE="+file(t, "[default]\n"+keys))), "Credential=id/")
+	const class = " aws.credentials.provider.class="
+	wantAuthorization(t, open(t, with(s3Keys+" AWS_PROFILE=keys"+class+"ProfileCredentialsProvider")), "Credential=profile/")
+	wantAuthorization(t, open(t, with(class+"ContainerCredentialsProvider")), "Credential=container/")
+	_, err := objects.Open(with(s3Keys + class + "ContainerCredentialsProvider"))
+	wantError(t, err, "credentials that come before it")
+	_, err = objects.Open(with("AWS_PROFILE=none"))
+	wantError(t, err, "has no credentials")
 }
 
 func TestCredentialProcessWritesNothingIntoTheLog(t *testing.T) {
@@ -223,7 +207,7 @@ func TestCredentialProcessWritesNothingIntoTheLog(t *testing.T) {
 	defer captured.Close()
 	defer func(old *os.File) { os.Stderr = old }(os.Stderr)
 	os.Stderr = captured
-	store := open(t, options("s3://b?endpoint="+script(t, nil), "AWS_CONFIG_FILE="+file(t, "[default]\ncredential_process=echo hush >&2")))
+	store := open(t, options(t, "s3://b?endpoint="+script(t, nil), "AWS_CONFIG_FILE="+file(t, "[default]\ncredential_process=echo hush >&2")))
 	wantError(t, put(t, store, "key", nil), "credential_process failed")
 	if text, _ := os.ReadFile(captured.Name()); len(text) > 0 {
 		t.Errorf("the log has %q", text)

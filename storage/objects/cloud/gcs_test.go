@@ -69,7 +69,7 @@ func script(t *testing.T, shown []string, exchanges ...exchange) string {
 func TestGCSListsAndErrors(t *testing.T) {
 	const page = "GET /storage/v1/b/b/o?alt=json&"
 	const object = "/storage/v1/b/b/o/p%2Fa%20%2B"
-	store := open(t, options("gs://b?endpoint="+script(t, nil,
+	store := open(t, options(t, "gs://b?endpoint="+script(t, nil,
 		exchange{page + "pageToken=&prefix=p%2F", 200, "", `{"kind":"storage#objects","nextPageToken":"a+="}`},
 		exchange{page + "pageToken=a%2B%3D&prefix=p%2F", 429, "", `{"error":{"message":"Slow down"}}`},
 		exchange{page + "pageToken=a%2B%3D&prefix=p%2F", 200, "", `{"kind":"storage#objects","items":[{"name":"p/a +","size":"3","updated":"2026-01-02T03:04:05.678Z"}]}`},
@@ -98,7 +98,7 @@ func TestGCSUploads(t *testing.T) {
 	const first, whole = session + " bytes 0-262143/*", uploads + "alt=json&name=key&uploadType=multipart"
 	begin := exchange{uploads + `alt=json&name=key&uploadType=resumable {"bucket":"b","contentType":"application/octet-stream","name":"key"}`,
 		200, "Location: " + script(t, nil) + "/elsewhere?upload_id=hush-id", ""}
-	store := open(t, options("gs://b?endpoint="+script(t, []string{"Content-Range", "X-Goog-Hash"},
+	store := open(t, options(t, "gs://b?endpoint="+script(t, []string{"Content-Range", "X-Goog-Hash"},
 		exchange{whole, 200, "", `{"name":"key","size":"9","crc32c":"AAAAAQ=="}`},
 		exchange{whole, 200, "", `{"name":"key","size":"9","crc32c":"4waSgw=="}`}, // the check value of CRC-32C is e3069283
 		begin,
@@ -117,7 +117,7 @@ func TestGCSUploads(t *testing.T) {
 
 func TestGCSChunksAreSmallerAmongManyUploads(t *testing.T) {
 	arrived, ended := make(chan string, 100), make(chan bool)
-	store := open(t, options("gs://b?endpoint="+serve(t, func(w http.ResponseWriter, r *http.Request) {
+	store := open(t, options(t, "gs://b?endpoint="+serve(t, func(w http.ResponseWriter, r *http.Request) {
 		io.Copy(io.Discard, r.Body)
 		if r.URL.Query().Get("uploadType") == "resumable" {
 			w.Header().Set("Location", "http://"+r.Host+"/?upload_id=1")

@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -15,19 +16,30 @@ import (
 	"github.com/gregorbroker/gregor/storage/objects/objectstest"
 )
 
-// TestMain removes the variables that the SDKs read by themselves, and turns their metadata lookups off.
 func TestMain(m *testing.M) {
+	resetEnvironment()
+	m.Run()
+}
+
+// resetEnvironment removes the variables that the SDKs read by themselves. It turns their metadata lookups off, and
+// hides the files and tools of the user.
+func resetEnvironment() {
 	for _, variable := range os.Environ() {
 		name, _, _ := strings.Cut(variable, "=")
-		for _, prefix := range []string{"AWS_", "AZURE_", "MSAL_", "IDENTITY_", "MSI_", "IMDS_", "GCE_", "GOOGLE_", "STORAGE_"} {
-			if strings.HasPrefix(name, prefix) {
-				os.Unsetenv(name)
-			}
+		if isOfSDK(name) {
+			os.Unsetenv(name)
 		}
 	}
 	os.Setenv("AWS_EC2_METADATA_DISABLED", "true")
+	os.Setenv("AWS_CONFIG_FILE", os.DevNull)
+	os.Setenv("AWS_SHARED_CREDENTIALS_FILE", os.DevNull)
 	os.Setenv("GCE_METADATA_HOST", "127.0.0.1:1")
-	m.Run()
+	os.Setenv("AZURE_TOKEN_CREDENTIALS", "EnvironmentCredential")
+}
+
+func isOfSDK(variable string) bool {
+	return slices.ContainsFunc([]string{"AWS_", "AZURE_", "MSAL_", "IDENTITY_", "MSI_", "IMDS_", "GCE_", "GOOGLE_", "STORAGE_"},
+		func(prefix string) bool { return strings.HasPrefix(variable, prefix) })
 }
 
 // pairs parses name=value. The prefix "storage." is added to names that are not in upper case.
@@ -43,7 +55,15 @@ func pairs(list ...string) (plugin map[string]string, getenv func(string) string
 	return plugin, func(name string) string { return environment[name] }
 }
 
-func options(url string, settings ...string) objects.Options {
+// options also gives the variables of the SDKs to the process, in place of those of the last call.
+func options(t *testing.T, url string, settings ...string) objects.Options {
+	resetEnvironment()
+	t.Cleanup(resetEnvironment)
+	for _, pair := range settings {
+		if name, value, _ := strings.Cut(pair, "="); isOfSDK(name) {
+			os.Setenv(name, value)
+		}
+	}
 	plugin, getenv := pairs(settings...)
 	return objects.Options{URL: url, Plugin: plugin, Getenv: getenv}
 }

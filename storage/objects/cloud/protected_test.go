@@ -99,12 +99,12 @@ func TestRetentionPeriodsOfGoogleAndAzure(t *testing.T) {
 	const retained = `{"error":{"code":403,"message":"retained","errors":[{"reason":"retentionPolicyNotMet"}]}}`
 	const blob, immutable = " /c/key?sig=hush%2Bsig%3D&sv=2021", "X-Ms-Error-Code: BlobImmutableDueToPolicy"
 	for text, o := range map[string]objects.Options{
-		"retained": options("gs://b?endpoint="+script(t, nil,
+		"retained": options(t, "gs://b?endpoint="+script(t, nil,
 			exchange{upload, 503, "", ""},
 			exchange{upload, 403, "", retained},
 			exchange{"GET" + object + "media", 200, "", "data"},
 			exchange{"DELETE" + object + "json", 403, "", retained}), googleKeys),
-		"BlobImmutableDueToPolicy": options("azure://a/c?endpoint="+script(t, nil,
+		"BlobImmutableDueToPolicy": options(t, "azure://a/c?endpoint="+script(t, nil,
 			exchange{"PUT" + blob + " data", 503, "", ""},
 			exchange{"PUT" + blob + " data", 409, immutable, ""},
 			exchange{"GET" + blob, 200, "", "data"},

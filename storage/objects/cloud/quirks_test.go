@@ -142,7 +142,7 @@ func TestGCSUploadThatAlwaysFailsEnds(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		var requests atomic.Int32
-		store := open(t, options("gs://b?endpoint="+serve(t, func(w http.ResponseWriter, r *http.Request) {
+		store := open(t, options(t, "gs://b?endpoint="+serve(t, func(w http.ResponseWriter, r *http.Request) {
 			io.Copy(io.Discard, r.Body)
 			if requests.Add(1) > 10 {
 				cancel()

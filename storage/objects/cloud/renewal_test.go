@@ -21,7 +21,7 @@ func TestAWSKeysAreUsedUntilTheyExpireIfTheirSourceFails(t *testing.T) {
 			}
 			fmt.Fprintf(w, `{"AccessKeyId":"first","SecretAccessKey":"s","Expiration":%q}`, time.Now().Add(left).Format(time.RFC3339))
 		})
-		store := open(t, options("s3://b?endpoint="+server, "AWS_CONTAINER_CREDENTIALS_FULL_URI="+server))
+		store := open(t, options(t, "s3://b?endpoint="+server, "AWS_CONTAINER_CREDENTIALS_FULL_URI="+server))
 		wantAuthorization(t, store, "Credential=first/")
 		if left > 0 {
 			wantAuthorization(t, store, "Credential=first/")
@@ -36,9 +36,8 @@ func TestAWSProfileThatLosesItsKeysGetsNoOtherIdentity(t *testing.T) {
 		t.Errorf("unexpected request for %s", r.URL)
 		w.WriteHeader(http.StatusForbidden)
 	})
-	setProcessEnvironment(t, "AWS_CONTAINER_CREDENTIALS_FULL_URI="+server+"/role")
 	name := file(t, "[default]\naws_access_key_id=id\naws_secret_access_key=s")
-	store := open(t, options("s3://b?endpoint="+server, "AWS_SHARED_CREDENTIALS_FILE="+name))
+	store := open(t, options(t, "s3://b?endpoint="+server, "AWS_SHARED_CREDENTIALS_FILE="+name, "AWS_CONTAINER_CREDENTIALS_FULL_URI="+server+"/role"))
 	must(t, os.WriteFile(name, []byte("[default]\n"), 0o600))
 	wantError(t, put(t, store, "key", nil), "no credentials from the AWS profile default")
 }
@@ -56,7 +55,7 @@ func TestGoogleTokenIsRequestedAgain(t *testing.T) {
 		}
 		fmt.Fprint(w, `{"access_token":"late","expires_in":3600}`)
 	})
-	wantAuthorization(t, open(t, options("gs://b?endpoint="+server, googleUser(server))), "Bearer late")
+	wantAuthorization(t, open(t, options(t, "gs://b?endpoint="+server, googleUser(server))), "Bearer late")
 }
 
 func TestCallThatWaitsForAGoogleTokenKeepsItsDeadline(t *testing.T) {
@@ -65,7 +64,7 @@ func TestCallThatWaitsForAGoogleTokenKeepsItsDeadline(t *testing.T) {
 		asked <- true
 		<-ended
 	})
-	o := options("gs://b?endpoint="+server, googleUser(server))
+	o := options(t, "gs://b?endpoint="+server, googleUser(server))
 	o.Timeout = time.Hour
 	store := open(t, o)
 	first, stop := context.WithCancel(context.Background())

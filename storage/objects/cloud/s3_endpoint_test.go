@@ -15,7 +15,7 @@ import (
 
 // withProfile returns the options of a store whose default profile has the given lines.
 func withProfile(t *testing.T, url, variables, profile string) objects.Options {
-	return options(url, append(strings.Fields(variables), "AWS_CONFIG_FILE="+file(t, "[default]\n"+profile))...)
+	return options(t, url, append(strings.Fields(variables), "AWS_CONFIG_FILE="+file(t, "[default]\n"+profile))...)
 }
 
 // These requests are never sent.
@@ -36,7 +36,7 @@ func TestEndpointsOfAmazonsTools(t *testing.T) {
 	)
 	for _, c := range []struct{ query, variables, profile, want string }{
 		{"", "", own, "https://profile.test/bkt/k"},
-		{"", "", "  retry_mode = legacy\n  " + own, "https://profile.test/bkt/k"},
+		{"", "", "retry_mode = standard\n" + own, "https://profile.test/bkt/k"},
 		{"", "", own + services, "https://services.test/bkt/k"},
 		{"", "", own + "services = x\n[services x]\nsts =\n  endpoint_url = https://sts.test\n", "https://profile.test/bkt/k"},
 		{"", "", "sqs =\n  " + own + "[profile other]\n" + own, amazon},
@@ -57,6 +57,8 @@ func TestEndpointsOfAmazonsTools(t *testing.T) {
 
 		{"", "", own + "s3 =\n  addressing_style = virtual", "https://bkt.profile.test/k"},
 		{"", "", "s3 =\n  addressing_style = path", "https://s3.us-east-1.amazonaws.com/bkt/k"},
+		{"", "", "[profile other]\ns3 =\n  addressing_style = path", amazon},
+		{"", "AWS_PROFILE=p", "[profile p]\r\n\r\ns3 =\r\n  max_queue_size = 1\r\n  addressing_style = path", "https://s3.us-east-1.amazonaws.com/bkt/k"},
 		{"?path_style=true", "", own + "s3 =\n  addressing_style = virtual", "https://profile.test/bkt/k"},
 	} {
 		r, _, err := cloud.UnsentRequest(open(t, withProfile(t, "s3://bkt"+c.query, s3Keys+" "+c.variables, c.profile)), "k")

@@ -17,23 +17,24 @@ func openS3(set *objects.Settings) objects.Store {
 	s := &amazon{bucket: set.Bucket(), storageClass: readStorageClass(set)}
 	s.client = newClient(set, s.explain)
 	s.client.callTimeout, s.client.attemptTimeout = set.Milliseconds("s3.api.call.timeout"), set.Milliseconds("s3.api.call.attempt.timeout")
-	profile := readAWSProfile(set)
+	profile := readAWSProfile(set, "")
 	region := cmp.Or(set.Word("s3.region"), set.Variable("AWS_REGION", "AWS_DEFAULT_REGION"), profile.Region, "us-east-1")
 	if !objects.IsWord(region) {
 		set.Fail("AWS_REGION, AWS_DEFAULT_REGION or the profile's region is invalid: write a region such as eu-west-1")
 	}
 	s.region.Store(&region)
 	s.regionFixed = set.Text("s3.region") != ""
-	options := awsOptions{set, profile}
-	s.readEndpoint(set, options)
-	s.variant.UseFIPSEndpoint, s.variant.UseDualStackEndpoint = options.variant("s3", s.endpoint != nil)
+	s.readEndpoint(set, profile)
+	if s.endpoint == nil { // the SDK rejects a variant together with an address
+		s.variant = profile.variant()
+	}
 	// Compatible servers differ in their support for CRCs, so by default they get the slower MD5.
 	s.sendCRC = set.Boolean("aws.checksum.check.enabled", s.endpoint == nil)
 	if set.Boolean("s3.legacy.md5.plugin.enabled", false) {
 		s.sendCRC = false
 	}
-	s.readTrust(set, options)
-	s.credentials = awsSources{set, s.client, profile, region, s.endpoint != nil && isLoopback(s.endpoint)}.keys()
+	certificates := s.readTrust(set, profile)
+	s.credentials = awsSources{set, s.client, profile, region, s.endpoint != nil && isLoopback(s.endpoint), certificates}.keys()
 	s.sdk = s.newSDK()
 	name := "s3://" + s.bucket
 	if s.endpoint != nil {
@@ -55,15 +56,15 @@ func readStorageClass(set *objects.Settings) types.StorageClass {
 	return types.StorageClass(class)
 }
 
-func (s *amazon) readEndpoint(set *objects.Settings, options awsOptions) {
+func (s *amazon) readEndpoint(set *objects.Settings, profile awsProfile) {
 	const key = "s3.endpoint.url"
 	s.endpoint = set.Endpoint(set.Name(key), set.Text(key))
 	// The plugin puts the bucket into the host name of any endpoint. Otherwise only Amazon's hosts get it, because other
 	// servers need a wildcard in DNS for that.
 	virtualHost := s.endpoint != nil && !set.FromURL(key)
 	if s.endpoint == nil {
-		s.endpoint = set.Endpoint(options.endpoint("s3"))
-		style := options.profile.options["s3.addressing_style"]
+		s.endpoint = set.Endpoint(profile.endpoint("s3"))
+		style := profile.s3Option("addressing_style")
 		virtualHost = style == "virtual" || s.endpoint == nil && style != "path"
 	}
 	// A bucket with a dot does not match a certificate's wildcard.
@@ -77,12 +78,16 @@ func (s *amazon) readEndpoint(set *objects.Settings, options awsOptions) {
 	s.signBodies = s.endpoint.Scheme == "http" && !isLoopback(s.endpoint)
 }
 
-func (s *amazon) readTrust(set *objects.Settings, options awsOptions) {
+// readTrust returns the configured certificates in PEM, or nil.
+func (s *amazon) readTrust(set *objects.Settings, profile awsProfile) []byte {
 	trust := s.client.transport.TLSClientConfig
 	trust.InsecureSkipVerify = !set.Boolean("aws.certificate.check.enabled", true)
-	option, name := options.value("AWS_CA_BUNDLE", "ca_bundle")
+	option, name := set.FirstVariable("AWS_CA_BUNDLE")
 	if name == "" {
-		return
+		option, name = "ca_bundle of the AWS profile "+profile.name, profile.CustomCABundle
+	}
+	if name == "" {
+		return nil
 	}
 	if rest, inHome := strings.CutPrefix(name, "~/"); inHome {
 		name = filepath.Join(set.Variable("HOME", "USERPROFILE"), rest)
@@ -93,6 +98,7 @@ func (s *amazon) readTrust(set *objects.Settings, options awsOptions) {
 	unused := option != "AWS_CA_BUNDLE" && (trust.InsecureSkipVerify || s.endpoint != nil && s.endpoint.Scheme == "http")
 	switch valid := trust.RootCAs.AppendCertsFromPEM(certificates); {
 	case valid:
+		return certificates
 	case unused:
 		trust.RootCAs = nil
 	case err != nil:
@@ -100,4 +106,5 @@ func (s *amazon) readTrust(set *objects.Settings, options awsOptions) {
 	default:
 		set.Fail("%s: %s has no certificate: name a file with certificates in PEM", option, name)
 	}
+	return nil
 }

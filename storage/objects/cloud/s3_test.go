@@ -159,7 +159,7 @@ func TestS3ListsOfOtherServers(t *testing.T) {
 
 func TestS3UploadsWithoutATimeCountFromWhenTheyWereFirstListed(t *testing.T) {
 	const page = "<ListMultipartUploadsResult><Upload><Key>p/a</Key><UploadId>1</UploadId></Upload>%s</ListMultipartUploadsResult>"
-	store := open(t, options("s3://b?endpoint="+script(t, nil,
+	store := open(t, options(t, "s3://b?endpoint="+script(t, nil,
 		exchange{"GET /b?prefix=p%2F&uploads=", 200, "", fmt.Sprintf(page, "")},
 		exchange{"GET /b?prefix=p%2F&uploads=", 200, "", fmt.Sprintf(page, "<Upload><Key>p/new</Key><UploadId>2</UploadId></Upload>")},
 		exchange{"DELETE /b/p/a?uploadId=1", 204, "", ""},
@@ -219,7 +219,7 @@ func TestS3RepeatedComplete(t *testing.T) {
 func TestS3FindsUploadsThatAreNotListedByPrefix(t *testing.T) {
 	const upload = "<Upload><Key>%s</Key><UploadId>1</UploadId><Initiated>2020-01-02T03:04:05Z</Initiated></Upload>"
 	none := exchange{"GET /b?prefix=p%2F&uploads=", 200, "", "<ListMultipartUploadsResult/>"}
-	store := open(t, options("s3://b?endpoint="+script(t, nil,
+	store := open(t, options(t, "s3://b?endpoint="+script(t, nil,
 		none, exchange{"GET /b?uploads=", 403, "", ""},
 		none, exchange{"GET /b?uploads=", 200, "", fmt.Sprintf("<ListMultipartUploadsResult>"+upload+upload+"</ListMultipartUploadsResult>", "other/a", "p/a")},
 		exchange{"DELETE /b/p/a?uploadId=1", 204, "", ""},

@@ -35,13 +35,13 @@ func TestAddresses(t *testing.T) {
 		{"", class + "azure.AzureBlobStorage azure.container.name=c azure.connection.string=BlobEndpoint=https://s.test/a/;SharedAccessSignature=sv=1&sig=x", "https://s.test/a/c/a%20+%2Fk?sig=x&sv=1"},
 		{"", class + "azure.AzureBlobStorage azure.container.name=c azure.account.name=a azure.account.key=a2V5 azure.endpoint.url=https://s.test azure.upload.block.size=102400", "https://s.test/c/a%20+%2Fk"},
 	} {
-		r, proxy, err := cloud.UnsentRequest(open(t, options(c.url, strings.Fields(c.settings)...)), "a +/k")
+		r, proxy, err := cloud.UnsentRequest(open(t, options(t, c.url, strings.Fields(c.settings)...)), "a +/k")
 		must(t, err)
 		if got := strings.TrimSuffix(fmt.Sprint(r.URL, " through ", proxy), " through "); got != c.want {
 			t.Errorf("%s %s:\n got %s\nwant %s", c.url, c.settings, got, c.want)
 		}
 	}
-	folder, err := objects.Open(options("", class+"filesystem.FileSystemStorage", "root=/a", "overwrite.enabled=true"))
+	folder, err := objects.Open(options(t, "", class+"filesystem.FileSystemStorage", "root=/a", "overwrite.enabled=true"))
 	must(t, err)
 	if got := folder.String(); got != filepath.FromSlash("directory /a") {
 		t.Errorf("the store is %s", got)
@@ -56,7 +56,7 @@ func TestS3BodiesAreSignedOnlyOnANetworkWithoutTLS(t *testing.T) {
 		"s3.endpoint.url=http://s.test":      {true, false},
 		"s3.endpoint.url=http://127.0.0.1:1": {false, false},
 	} {
-		if signed, crc := cloud.BodyProtection(open(t, options("s3://b", strings.Fields(s3Keys+" "+settings)...))); [2]bool{signed, crc} != want {
+		if signed, crc := cloud.BodyProtection(open(t, options(t, "s3://b", strings.Fields(s3Keys+" "+settings)...))); [2]bool{signed, crc} != want {
 			t.Errorf("%s: signed %v, CRC %v", settings, signed, crc)
 		}
 	}
@@ -96,7 +96,7 @@ func TestWrongSettings(t *testing.T) {
 		{s3, "aws.credentials.provider.class=software.amazon.awssdk.auth.credentials.ProfileCredentialsProvider " + s3Keys, "the environment has nothing for it"},
 		{s3, "AWS_PROFILE=other", "has no credentials"},
 		{s3, "AWS_PROFILE=p AWS_CONFIG_FILE=" + file(t, "[profile p]\nregion = eu-west-1"), "has no credentials"},
-		{s3, "AWS_CONFIG_FILE=" + file(t, "[default]\nretry_mode = legacy"), "no credentials for S3"},
+		{s3, "AWS_CONFIG_FILE=" + file(t, "[default]\nretry_mode = legacy"), "is malformed"},
 		{s3, "AWS_CONFIG_FILE=" + file(t, "[default]\nrole_arn = x"), "assumes a role"},
 		{s3, "AWS_CONFIG_FILE=" + file(t, "[default]\nhush"), "no credentials for S3"},
 		{s3, "AWS_CONFIG_FILE=" + file(t, "[default]\naws_secret_access_key = hush"), "is malformed"},
@@ -115,7 +115,7 @@ func TestWrongSettings(t *testing.T) {
 		{"azure://a/c", "azure.connection.string=AccountName=b;AccountKey=hush", "different accounts"},
 		{"", class + "azure.AzureBlobStorage azure.container.name=c azure.account.key=hush", "account is not named"},
 	} {
-		_, err := objects.Open(options(c.url, strings.Fields(c.settings)...))
+		_, err := objects.Open(options(t, c.url, strings.Fields(c.settings)...))
 		wantError(t, err, c.want)
 	}
 }
