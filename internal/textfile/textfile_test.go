@@ -2,7 +2,6 @@ package textfile
 
 import (
 	"encoding/binary"
-	"errors"
 	"io"
 	"os"
 	"path/filepath"
@@ -12,6 +11,8 @@ import (
 	"unicode/utf16"
 	"unicode/utf8"
 )
+
+const utf8Mark = "\ufeff"
 
 func inUTF16(order binary.AppendByteOrder, text string) string {
 	var out []byte
@@ -24,24 +25,22 @@ func inUTF16(order binary.AppendByteOrder, text string) string {
 func TestReadFile(t *testing.T) {
 	const text, clean = "zoë\r\n😀\r\n", "zoë\n😀\n"
 	path := filepath.Join(t.TempDir(), "file")
-	for _, c := range []struct {
-		saved, want string
-		err         error
-	}{
-		{text, clean, nil},
-		{utf8Mark + text, clean, nil},
-		{inUTF16(binary.LittleEndian, text), clean, nil},
-		{inUTF16(binary.BigEndian, text), clean, nil},
-		{"\xef\xbb", "\xef\xbb", nil},
-		{"\xff", "\xff", nil},
-		{"\xff\xfea\x00b", "a", ErrBrokenUTF16},
-		{"\xff\xfea\x00\x3d\xd8", "a", ErrBrokenUTF16},
+	for _, c := range []struct{ saved, want string }{
+		{text, clean},
+		{utf8Mark + text, clean},
+		{inUTF16(binary.LittleEndian, text), clean},
+		{inUTF16(binary.BigEndian, text), clean},
+		{"\xef\xbb", "\xef\xbb"},
+		{"\xff", "\xff"},
+		{utf8Mark + "\xff", "\xff"},
+		{"\xff\xfea\x00b", "a\ufffd"},
+		{"\xff\xfea\x00\x3d\xd8", "a\ufffd"},
 	} {
 		if err := os.WriteFile(path, []byte(c.saved), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if got, err := ReadFile(path); string(got) != c.want || !errors.Is(err, c.err) {
-			t.Errorf("%q: got %q, %v; want %q, %v", c.saved, got, err, c.want, c.err)
+		if got, err := ReadFile(path); string(got) != c.want || err != nil {
+			t.Errorf("%q: got %q, %v; want %q", c.saved, got, err, c.want)
 		}
 	}
 }

@@ -74,11 +74,15 @@ func readFile(path string, prepare func([]byte) []byte) (map[string]string, erro
 		return nil, fmt.Errorf("cannot read the configuration: %w", err)
 	}
 	char := charset(latin1)
-	if textfile.IsUTF16(raw) {
+	isUTF16 := textfile.IsUTF16(raw)
+	if isUTF16 {
 		char = utf8.DecodeRune
 	}
 	if raw, err = io.ReadAll(textfile.NewReader(bytes.NewReader(raw))); err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	if isUTF16 && bytes.Contains(raw, []byte("\ufffd")) { // for example, a shell has appended a setting in UTF-8
+		return nil, fmt.Errorf("%s begins as UTF-16, but has an incomplete character: save it as UTF-8", path)
 	}
 	if bytes.Count(raw, []byte{0}) > len(raw)/3 {
 		return nil, fmt.Errorf("%s is binary, or UTF-16 without a byte order mark: save it as UTF-8", path)

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"io"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -46,8 +47,14 @@ type line struct {
 // read sends the lines in groups, and holds none back while it waits for input. It returns the number of the
 // first line that it has not read, and nil at the end of the input.
 func (i Input) read(ctx context.Context, groups chan<- []line) (next int, _ error) {
-	in := bufio.NewReaderSize(textfile.NewReader(command.Interruptible(ctx, i.Reader)), readBytes)
-	if _, err := in.Peek(1); errors.Is(err, io.EOF) {
+	in := bufio.NewReaderSize(command.Interruptible(ctx, i.Reader), readBytes)
+	start, err := in.Peek(1)
+	// The decoder waits for three bytes, so it would hold back a first line such as "1". No byte order mark begins in ASCII.
+	if err == nil && start[0] >= utf8.RuneSelf {
+		in = bufio.NewReaderSize(textfile.NewReader(in), readBytes)
+		_, err = in.Peek(1)
+	}
+	if errors.Is(err, io.EOF) {
 		return 1, nil
 	} else if err != nil {
 		return 1, err

@@ -23,6 +23,7 @@ func TestLineEndsAndEncodings(t *testing.T) {
 		{text: "a\rb\r\nc\n", likeJava: true, want: []string{"a", "b", "c"}},
 		{text: "\x00\x00\x00\r\x01", want: []string{"\x00\x00\x00\r\x01"}},
 		{text: "\x00\x00\x00\x01a\n\x00\x00\x00\x02b\n", want: []string{"\x00\x00\x00\x01a", "\x00\x00\x00\x02b"}},
+		{text: "\xff\xfea\x00\n\x00", want: []string{"a"}},
 		{text: "a\x00b\x00"},
 		{text: "\x00a\x00\r\x00\n"},
 		{text: "\x34\x04\x30\x04\n\x00"}, // Cyrillic
@@ -40,6 +41,17 @@ func TestLineEndsAndEncodings(t *testing.T) {
 		if !slices.Equal(got, c.want) || errors.Is(err, errUnmarkedUTF16) != (c.want == nil) {
 			t.Errorf("%q gives %q, %v; want %q", c.text, got, err, c.want)
 		}
+	}
+}
+
+func TestShortFirstLineIsNotHeldBack(t *testing.T) {
+	r, w := io.Pipe()
+	defer w.Close()
+	p, groups := &parser{flags: &flags{input: "text"}}, make(chan []line, 10)
+	go func() { _, _ = Input{Reader: r, Parse: p.parse}.read(t.Context(), groups) }()
+	fmt.Fprintln(w, "1")
+	if got := string((<-groups)[0].record.Value); got != "1" {
+		t.Errorf("the record is %q", got)
 	}
 }
 
