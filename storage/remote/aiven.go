@@ -9,6 +9,7 @@ import (
 
 	"github.com/gregorbroker/gregor/storage/objects"
 	"github.com/gregorbroker/gregor/storage/remote/catalog"
+	"github.com/gregorbroker/gregor/storage/throttle"
 )
 
 // aivenLayout is the layout of Aiven's plugin: the log in chunks, all indexes in one object, and a manifest.
@@ -48,7 +49,7 @@ type aivenLayout struct {
 	heuristic    bool     // do not compress a segment whose first batch is compressed
 	keys         *keyRing // nil without encryption
 	customFields [customTagCount]bool
-	limiter      rateLimiter
+	limiter      throttle.Throttle
 }
 
 const (

@@ -52,7 +52,7 @@ func openAiven(o Options, store *countedStore) (layout, error) {
 		compress:  s.boolean("compression.enabled"),
 		heuristic: s.boolean("compression.heuristic.enabled"),
 	}
-	l.limiter.bytesPerSecond = s.number("upload.rate.limit.bytes.per.second", 0, 1<<20, 1e9)
+	l.limiter.SetRate(float64(s.number("upload.rate.limit.bytes.per.second", 0, 1<<20, 1e9)))
 	if l.heuristic && !l.compress {
 		s.refuse("compression.heuristic.enabled", "also set rsm.config.compression.enabled=true")
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/storage/remote/catalog"
 	"github.com/gregorbroker/gregor/storage/segment"
+	"github.com/gregorbroker/gregor/storage/throttle"
 )
 
 // Upload copies a segment to the store, and returns its custom metadata. It calls pace, which may be nil, before it
@@ -47,7 +48,7 @@ type checkedLog struct {
 	file    io.ReaderAt
 	index   segment.OffsetIndex
 	pace    func(context.Context, int) error
-	limiter *rateLimiter
+	limiter *throttle.Throttle // upload.rate.limit.bytes.per.second, for all uploads together; may be nil
 	// verified is Files.Verified. unchecked is that or Files.Damaged.
 	verified, unchecked bool
 
@@ -105,6 +106,9 @@ func (l *checkedLog) ReadAt(p []byte, pos int64) (n int, err error) {
 	return len(p), err
 }
 
+// uploadLead is how far uploads may be ahead of their rate. It makes up for timers that fire late.
+const uploadLead = 100 * time.Millisecond
+
 // wait paces each byte once. A store may read a part twice, first to compute its checksum.
 func (l *checkedLog) wait(b block) error {
 	l.mu.Lock()
@@ -118,7 +122,10 @@ func (l *checkedLog) wait(b block) error {
 			return err
 		}
 	}
-	return l.limiter.wait(l.ctx, bytes)
+	if l.limiter != nil && !sleep.For(l.ctx, l.limiter.Add(bytes, time.Now())-uploadLead) {
+		return l.ctx.Err()
+	}
+	return nil
 }
 
 // readNext reads and checks the bytes at the checker's position.
@@ -191,33 +198,4 @@ func (r *ranges) add(b block) int64 {
 	})
 	*r = append(*r, b)
 	return b.size() - before
-}
-
-// rateLimiter implements upload.rate.limit.bytes.per.second, for all uploads together.
-type rateLimiter struct {
-	bytesPerSecond int64 // 0 means no limit
-
-	mu  sync.Mutex
-	due time.Time // when the bytes so far are within the limit
-}
-
-func (r *rateLimiter) wait(ctx context.Context, bytes int) error {
-	if r == nil || r.bytesPerSecond == 0 {
-		return nil
-	}
-	r.mu.Lock()
-	// The allowance makes up for timers that fire late.
-	if earliest := time.Now().Add(-100 * time.Millisecond); r.due.Before(earliest) {
-		r.due = earliest
-	}
-	r.due = r.due.Add(time.Duration(int64(bytes) * int64(time.Second) / r.bytesPerSecond))
-	delay := time.Until(r.due)
-	r.mu.Unlock()
-	if delay <= 0 {
-		return nil
-	}
-	if !sleep.For(ctx, delay) {
-		return ctx.Err()
-	}
-	return nil
 }

@@ -5,6 +5,8 @@ package throttle
 import (
 	"sync"
 	"time"
+
+	"golang.org/x/time/rate"
 )
 
 // Throttle limits the bytes per second that all its users read and write together. The
@@ -17,10 +19,9 @@ type Throttle struct {
 	// Pause.
 	Pause func(time.Duration) bool
 
-	mu   sync.Mutex
-	rate float64 // bytes per second, 0 for no limit
-	debt float64 // bytes that were used and exceed the rate so far
-	last time.Time
+	mu      sync.Mutex
+	rate    float64 // bytes per second, 0 for no limit
+	limiter rate.Limiter
 }
 
 // SetRate sets the limit in bytes per second, and reports whether it has changed. 0, negative, NaN
@@ -51,13 +52,16 @@ func (t *Throttle) Add(n int, now time.Time) time.Duration {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.rate == 0 {
-		t.debt = 0
+		t.limiter = rate.Limiter{}
 		return 0
 	}
-	t.debt = max(0, t.debt-now.Sub(t.last).Seconds()*t.rate) + float64(n)
-	t.last = now
-	if t.debt < t.rate*t.Burst.Seconds() {
+	// A limiter reserves at most its burst, and saves up to its burst while it is idle. So it has one only for this call.
+	t.limiter.SetLimitAt(now, rate.Limit(t.rate))
+	t.limiter.SetBurstAt(now, n)
+	wait := t.limiter.ReserveN(now, n).DelayFrom(now)
+	t.limiter.SetBurstAt(now, 0)
+	if wait < t.Burst {
 		return 0
 	}
-	return time.Duration(t.debt / t.rate * float64(time.Second))
+	return wait
 }
