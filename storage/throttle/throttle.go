@@ -22,6 +22,7 @@ type Throttle struct {
 	mu      sync.Mutex
 	rate    float64 // bytes per second, 0 for no limit
 	limiter rate.Limiter
+	latest  time.Time // of the calls; the limiter would count the time after an earlier one twice
 }
 
 // SetRate sets the limit in bytes per second, and reports whether it has changed. 0, negative, NaN
@@ -55,6 +56,10 @@ func (t *Throttle) Add(n int, now time.Time) time.Duration {
 		t.limiter = rate.Limiter{}
 		return 0
 	}
+	if now.Before(t.latest) {
+		now = t.latest
+	}
+	t.latest = now
 	// A limiter reserves at most its burst, and saves up to its burst while it is idle. So it has one only for this call.
 	t.limiter.SetLimitAt(now, rate.Limit(t.rate))
 	t.limiter.SetBurstAt(now, n)

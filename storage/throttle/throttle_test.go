@@ -48,6 +48,17 @@ func TestNewRate(t *testing.T) {
 	}
 }
 
+// A goroutine can read the clock long before it gets the lock.
+func TestLateCallerGainsNoTime(t *testing.T) {
+	var th Throttle
+	th.SetRate(1000)
+	th.Add(10_000, time.Unix(5, 0))
+	th.Add(0, time.Unix(1, 0))
+	if d := th.Add(0, time.Unix(5, 0)); d != 10*time.Second {
+		t.Fatal(d)
+	}
+}
+
 // Wait waits for the time that Add returns. It returns false if Pause returns false.
 func TestTake(t *testing.T) {
 	var none *Throttle
