@@ -86,7 +86,7 @@ func (s *Store) Expired(group string, a Expiration, now int64) (out []runtime.Re
 		parts := s.groups[group][topic]
 		for _, n := range parts.sorted() {
 			p := offsetKey{group, topic, n}
-			if c := parts[n]; !a.expired(&c, since, now) || s.unstable(p) {
+			if c := parts[n]; !a.expired(c, since, now) || s.unstable(p) {
 				all = false
 				continue
 			}
@@ -117,7 +117,7 @@ func (s *Store) keysOf(name string, matches func(Committed) bool) []offsetKey {
 	found := map[offsetKey]struct{}{}
 	for _, group := range s.byTopic.Of(name) {
 		for n, c := range s.groups[group][name] {
-			if matches(c) {
+			if matches(*c) {
 				found[offsetKey{group, name, n}] = struct{}{}
 			}
 		}

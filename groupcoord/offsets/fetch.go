@@ -43,7 +43,7 @@ func (s *Store) fetchAll(group string, stable bool) []kmsg.OffsetFetchResponseGr
 		r.Topic = topic
 		r.Partitions = make([]kmsg.OffsetFetchResponseGroupTopicPartition, 0, len(parts))
 		for _, n := range parts.sorted() {
-			r.Partitions = append(r.Partitions, fetched(n, parts[n], true, stable && s.unstable(offsetKey{group, topic, n})))
+			r.Partitions = append(r.Partitions, fetched(n, *parts[n], true, stable && s.unstable(offsetKey{group, topic, n})))
 		}
 		out = append(out, r)
 	}

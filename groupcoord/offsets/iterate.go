@@ -14,7 +14,7 @@ func (s *Store) EachOf(group string, f func(topic string, partition int32, c Com
 	for _, topic := range s.topicsOf(group) {
 		parts := s.groups[group][topic]
 		for _, n := range parts.sorted() {
-			f(topic, n, parts[n])
+			f(topic, n, *parts[n])
 		}
 	}
 }

@@ -2,11 +2,10 @@ package offsets
 
 // About the memory of each entry, in bytes, without names and metadata.
 const (
-	offsetBytes = 210
-	// minTopicBytes is for a group's topic with few partitions, because a map has room for at least eight.
-	minTopicBytes = 1100
-	pendingBytes  = 600 // an offset of an open transaction
-	keptBytes     = 900 // an offset of a deleted topic
+	offsetBytes  = 150
+	topicBytes   = 280 // a topic of a group, without its offsets
+	pendingBytes = 600 // an offset of an open transaction
+	keptBytes    = 900 // an offset of a deleted topic
 )
 
 // sizeOfTopic returns about the memory of a group's offsets in this many partitions of one topic.
@@ -14,7 +13,7 @@ func sizeOfTopic(topic string, partitions int) int {
 	if partitions == 0 {
 		return 0
 	}
-	return len(topic) + max(minTopicBytes, partitions*offsetBytes)
+	return len(topic) + topicBytes + partitions*offsetBytes
 }
 
 // Bytes returns about the memory of all offsets.

@@ -39,8 +39,8 @@ type Committed struct {
 	Progress
 }
 
-// partitions holds the offsets of one topic by partition.
-type partitions map[int32]Committed
+// partitions holds the offsets of one topic by partition. Its values are pointers, because a map has room for at least eight.
+type partitions map[int32]*Committed
 
 // offsetKey identifies a committed offset.
 type offsetKey struct {
@@ -80,8 +80,10 @@ func (s *Store) Has(group string) bool { return s.groups[group] != nil || s.open
 
 // Get returns the committed offset of a partition.
 func (s *Store) Get(group, topic string, partition int32) (Committed, bool) {
-	c, ok := s.groups[group][topic][partition]
-	return c, ok
+	if c := s.groups[group][topic][partition]; c != nil {
+		return *c, true
+	}
+	return Committed{}, false
 }
 
 func (s *Store) put(p offsetKey, c Committed) {
@@ -105,11 +107,13 @@ func (s *Store) set(parts partitions, topic string, partition int32, c Committed
 		c.Progress = old.after(c.Offset-old.Offset, c.CommitTime)
 	} else {
 		c.Progress = Progress{MovedAt: c.CommitTime}
+		old = new(Committed)
 		s.count++
 		s.bytes += sizeOfTopic(topic, len(parts)+1) - sizeOfTopic(topic, len(parts))
+		parts[partition] = old
 	}
-	parts[partition] = c
 	s.bytes += len(c.Metadata) - len(old.Metadata)
+	*old = c
 }
 
 func (s *Store) remove(p offsetKey) {
