@@ -53,7 +53,7 @@ func (*AccessControlEntryRecord) ApiKey() int16 { return 18 }
 // Versions returns the lowest and the highest version of the record.
 func (*AccessControlEntryRecord) Versions() (lowest, highest int16) { return 0, 0 }
 
-// AppendTo encodes the record in the given version. Fields that this version lacks are left out.
+// AppendTo encodes the record in the given version. Fields of other versions are left out.
 func (v *AccessControlEntryRecord) AppendTo(dst []byte, version int16) []byte {
 	return v.appendTo(dst, version)
 }

@@ -88,7 +88,7 @@ func (*BrokerRegistrationChangeRecord) ApiKey() int16 { return 17 }
 // Versions returns the lowest and the highest version of the record.
 func (*BrokerRegistrationChangeRecord) Versions() (lowest, highest int16) { return 0, 3 }
 
-// AppendTo encodes the record in the given version. Fields that this version lacks are left out.
+// AppendTo encodes the record in the given version. Fields of other versions are left out.
 func (v *BrokerRegistrationChangeRecord) AppendTo(dst []byte, version int16) []byte {
 	return v.appendTo(dst, version)
 }

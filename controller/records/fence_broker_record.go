@@ -36,7 +36,7 @@ func (*FenceBrokerRecord) ApiKey() int16 { return 7 }
 // Versions returns the lowest and the highest version of the record.
 func (*FenceBrokerRecord) Versions() (lowest, highest int16) { return 0, 0 }
 
-// AppendTo encodes the record in the given version. Fields that this version lacks are left out.
+// AppendTo encodes the record in the given version. Fields of other versions are left out.
 func (v *FenceBrokerRecord) AppendTo(dst []byte, version int16) []byte {
 	return v.appendTo(dst, version)
 }

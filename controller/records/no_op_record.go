@@ -83,7 +83,7 @@ func (*NoOpRecord) ApiKey() int16 { return 20 }
 // Versions returns the lowest and the highest version of the record.
 func (*NoOpRecord) Versions() (lowest, highest int16) { return 0, 0 }
 
-// AppendTo encodes the record in the given version. Fields that this version lacks are left out.
+// AppendTo encodes the record in the given version. Fields of other versions are left out.
 func (v *NoOpRecord) AppendTo(dst []byte, version int16) []byte { return v.appendTo(dst, version) }
 
 // ReadFrom decodes src into the record. src must contain exactly one record. Fields of type

@@ -143,7 +143,7 @@ func (*PartitionChangeRecord) ApiKey() int16 { return 5 }
 // Versions returns the lowest and the highest version of the record.
 func (*PartitionChangeRecord) Versions() (lowest, highest int16) { return 0, 2 }
 
-// AppendTo encodes the record in the given version. Fields that this version lacks are left out.
+// AppendTo encodes the record in the given version. Fields of other versions are left out.
 func (v *PartitionChangeRecord) AppendTo(dst []byte, version int16) []byte {
 	return v.appendTo(dst, version)
 }

@@ -47,7 +47,7 @@ func (*ProducerIDsRecord) ApiKey() int16 { return 15 }
 // Versions returns the lowest and the highest version of the record.
 func (*ProducerIDsRecord) Versions() (lowest, highest int16) { return 0, 0 }
 
-// AppendTo encodes the record in the given version. Fields that this version lacks are left out.
+// AppendTo encodes the record in the given version. Fields of other versions are left out.
 func (v *ProducerIDsRecord) AppendTo(dst []byte, version int16) []byte {
 	return v.appendTo(dst, version)
 }

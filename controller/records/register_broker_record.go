@@ -166,7 +166,7 @@ func (*RegisterBrokerRecord) ApiKey() int16 { return 0 }
 // Versions returns the lowest and the highest version of the record.
 func (*RegisterBrokerRecord) Versions() (lowest, highest int16) { return 0, 4 }
 
-// AppendTo encodes the record in the given version. Fields that this version lacks are left out.
+// AppendTo encodes the record in the given version. Fields of other versions are left out.
 func (v *RegisterBrokerRecord) AppendTo(dst []byte, version int16) []byte {
 	return v.appendTo(dst, version)
 }

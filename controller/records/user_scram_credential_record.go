@@ -48,7 +48,7 @@ func (*UserScramCredentialRecord) ApiKey() int16 { return 11 }
 // Versions returns the lowest and the highest version of the record.
 func (*UserScramCredentialRecord) Versions() (lowest, highest int16) { return 0, 0 }
 
-// AppendTo encodes the record in the given version. Fields that this version lacks are left out.
+// AppendTo encodes the record in the given version. Fields of other versions are left out.
 func (v *UserScramCredentialRecord) AppendTo(dst []byte, version int16) []byte {
 	return v.appendTo(dst, version)
 }

@@ -33,7 +33,7 @@ func (*ConsumerGroupCurrentMemberAssignmentKey) ApiKey() int16 { return 8 }
 // Versions returns the lowest and the highest version of the record.
 func (*ConsumerGroupCurrentMemberAssignmentKey) Versions() (lowest, highest int16) { return 0, 0 }
 
-// AppendTo encodes the record in the given version. Fields that this version lacks are left out.
+// AppendTo encodes the record in the given version. Fields of other versions are left out.
 func (v *ConsumerGroupCurrentMemberAssignmentKey) AppendTo(dst []byte, version int16) []byte {
 	return v.appendTo(dst, version)
 }
@@ -151,7 +151,7 @@ func (*ConsumerGroupCurrentMemberAssignmentValue) ApiKey() int16 { return 8 }
 // Versions returns the lowest and the highest version of the record.
 func (*ConsumerGroupCurrentMemberAssignmentValue) Versions() (lowest, highest int16) { return 0, 0 }
 
-// AppendTo encodes the record in the given version. Fields that this version lacks are left out.
+// AppendTo encodes the record in the given version. Fields of other versions are left out.
 func (v *ConsumerGroupCurrentMemberAssignmentValue) AppendTo(dst []byte, version int16) []byte {
 	return v.appendTo(dst, version)
 }

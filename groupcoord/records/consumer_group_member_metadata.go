@@ -32,7 +32,7 @@ func (*ConsumerGroupMemberMetadataKey) ApiKey() int16 { return 5 }
 // Versions returns the lowest and the highest version of the record.
 func (*ConsumerGroupMemberMetadataKey) Versions() (lowest, highest int16) { return 0, 0 }
 
-// AppendTo encodes the record in the given version. Fields that this version lacks are left out.
+// AppendTo encodes the record in the given version. Fields of other versions are left out.
 func (v *ConsumerGroupMemberMetadataKey) AppendTo(dst []byte, version int16) []byte {
 	return v.appendTo(dst, version)
 }
@@ -186,7 +186,7 @@ func (*ConsumerGroupMemberMetadataValue) ApiKey() int16 { return 5 }
 // Versions returns the lowest and the highest version of the record.
 func (*ConsumerGroupMemberMetadataValue) Versions() (lowest, highest int16) { return 0, 0 }
 
-// AppendTo encodes the record in the given version. Fields that this version lacks are left out.
+// AppendTo encodes the record in the given version. Fields of other versions are left out.
 func (v *ConsumerGroupMemberMetadataValue) AppendTo(dst []byte, version int16) []byte {
 	return v.appendTo(dst, version)
 }

@@ -29,7 +29,7 @@ func (*ConsumerGroupMetadataKey) ApiKey() int16 { return 3 }
 // Versions returns the lowest and the highest version of the record.
 func (*ConsumerGroupMetadataKey) Versions() (lowest, highest int16) { return 0, 0 }
 
-// AppendTo encodes the record in the given version. Fields that this version lacks are left out.
+// AppendTo encodes the record in the given version. Fields of other versions are left out.
 func (v *ConsumerGroupMetadataKey) AppendTo(dst []byte, version int16) []byte {
 	return v.appendTo(dst, version)
 }
@@ -93,7 +93,7 @@ func (*ConsumerGroupMetadataValue) ApiKey() int16 { return 3 }
 // Versions returns the lowest and the highest version of the record.
 func (*ConsumerGroupMetadataValue) Versions() (lowest, highest int16) { return 0, 0 }
 
-// AppendTo encodes the record in the given version. Fields that this version lacks are left out.
+// AppendTo encodes the record in the given version. Fields of other versions are left out.
 func (v *ConsumerGroupMetadataValue) AppendTo(dst []byte, version int16) []byte {
 	return v.appendTo(dst, version)
 }

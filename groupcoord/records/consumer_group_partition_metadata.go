@@ -30,7 +30,7 @@ func (*ConsumerGroupPartitionMetadataKey) ApiKey() int16 { return 4 }
 // Versions returns the lowest and the highest version of the record.
 func (*ConsumerGroupPartitionMetadataKey) Versions() (lowest, highest int16) { return 0, 0 }
 
-// AppendTo encodes the record in the given version. Fields that this version lacks are left out.
+// AppendTo encodes the record in the given version. Fields of other versions are left out.
 func (v *ConsumerGroupPartitionMetadataKey) AppendTo(dst []byte, version int16) []byte {
 	return v.appendTo(dst, version)
 }
@@ -124,7 +124,7 @@ func (*ConsumerGroupPartitionMetadataValue) ApiKey() int16 { return 4 }
 // Versions returns the lowest and the highest version of the record.
 func (*ConsumerGroupPartitionMetadataValue) Versions() (lowest, highest int16) { return 0, 0 }
 
-// AppendTo encodes the record in the given version. Fields that this version lacks are left out.
+// AppendTo encodes the record in the given version. Fields of other versions are left out.
 func (v *ConsumerGroupPartitionMetadataValue) AppendTo(dst []byte, version int16) []byte {
 	return v.appendTo(dst, version)
 }

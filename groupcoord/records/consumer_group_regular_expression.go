@@ -32,7 +32,7 @@ func (*ConsumerGroupRegularExpressionKey) ApiKey() int16 { return 16 }
 // Versions returns the lowest and the highest version of the record.
 func (*ConsumerGroupRegularExpressionKey) Versions() (lowest, highest int16) { return 0, 0 }
 
-// AppendTo encodes the record in the given version. Fields that this version lacks are left out.
+// AppendTo encodes the record in the given version. Fields of other versions are left out.
 func (v *ConsumerGroupRegularExpressionKey) AppendTo(dst []byte, version int16) []byte {
 	return v.appendTo(dst, version)
 }
@@ -82,7 +82,7 @@ func (*ConsumerGroupRegularExpressionValue) ApiKey() int16 { return 16 }
 // Versions returns the lowest and the highest version of the record.
 func (*ConsumerGroupRegularExpressionValue) Versions() (lowest, highest int16) { return 0, 0 }
 
-// AppendTo encodes the record in the given version. Fields that this version lacks are left out.
+// AppendTo encodes the record in the given version. Fields of other versions are left out.
 func (v *ConsumerGroupRegularExpressionValue) AppendTo(dst []byte, version int16) []byte {
 	return v.appendTo(dst, version)
 }

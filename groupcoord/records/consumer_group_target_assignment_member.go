@@ -33,7 +33,7 @@ func (*ConsumerGroupTargetAssignmentMemberKey) ApiKey() int16 { return 7 }
 // Versions returns the lowest and the highest version of the record.
 func (*ConsumerGroupTargetAssignmentMemberKey) Versions() (lowest, highest int16) { return 0, 0 }
 
-// AppendTo encodes the record in the given version. Fields that this version lacks are left out.
+// AppendTo encodes the record in the given version. Fields of other versions are left out.
 func (v *ConsumerGroupTargetAssignmentMemberKey) AppendTo(dst []byte, version int16) []byte {
 	return v.appendTo(dst, version)
 }
@@ -98,7 +98,7 @@ func (*ConsumerGroupTargetAssignmentMemberValue) ApiKey() int16 { return 7 }
 // Versions returns the lowest and the highest version of the record.
 func (*ConsumerGroupTargetAssignmentMemberValue) Versions() (lowest, highest int16) { return 0, 0 }
 
-// AppendTo encodes the record in the given version. Fields that this version lacks are left out.
+// AppendTo encodes the record in the given version. Fields of other versions are left out.
 func (v *ConsumerGroupTargetAssignmentMemberValue) AppendTo(dst []byte, version int16) []byte {
 	return v.appendTo(dst, version)
 }

@@ -29,7 +29,7 @@ func (*ConsumerGroupTargetAssignmentMetadataKey) ApiKey() int16 { return 6 }
 // Versions returns the lowest and the highest version of the record.
 func (*ConsumerGroupTargetAssignmentMetadataKey) Versions() (lowest, highest int16) { return 0, 0 }
 
-// AppendTo encodes the record in the given version. Fields that this version lacks are left out.
+// AppendTo encodes the record in the given version. Fields of other versions are left out.
 func (v *ConsumerGroupTargetAssignmentMetadataKey) AppendTo(dst []byte, version int16) []byte {
 	return v.appendTo(dst, version)
 }
@@ -93,7 +93,7 @@ func (*ConsumerGroupTargetAssignmentMetadataValue) ApiKey() int16 { return 6 }
 // Versions returns the lowest and the highest version of the record.
 func (*ConsumerGroupTargetAssignmentMetadataValue) Versions() (lowest, highest int16) { return 0, 0 }
 
-// AppendTo encodes the record in the given version. Fields that this version lacks are left out.
+// AppendTo encodes the record in the given version. Fields of other versions are left out.
 func (v *ConsumerGroupTargetAssignmentMetadataValue) AppendTo(dst []byte, version int16) []byte {
 	return v.appendTo(dst, version)
 }

@@ -29,7 +29,7 @@ func (*GroupAmendmentKey) ApiKey() int16 { return 10003 }
 // Versions returns the lowest and the highest version of the record.
 func (*GroupAmendmentKey) Versions() (lowest, highest int16) { return 0, 0 }
 
-// AppendTo encodes the record in the given version. Fields that this version lacks are left out.
+// AppendTo encodes the record in the given version. Fields of other versions are left out.
 func (v *GroupAmendmentKey) AppendTo(dst []byte, version int16) []byte {
 	return v.appendTo(dst, version)
 }
@@ -110,7 +110,7 @@ func (*GroupAmendmentValue) ApiKey() int16 { return 10003 }
 // Versions returns the lowest and the highest version of the record.
 func (*GroupAmendmentValue) Versions() (lowest, highest int16) { return 0, 0 }
 
-// AppendTo encodes the record in the given version. Fields that this version lacks are left out.
+// AppendTo encodes the record in the given version. Fields of other versions are left out.
 func (v *GroupAmendmentValue) AppendTo(dst []byte, version int16) []byte {
 	return v.appendTo(dst, version)
 }

@@ -29,7 +29,7 @@ func (*GroupMetadataKey) ApiKey() int16 { return 2 }
 // Versions returns the lowest and the highest version of the record.
 func (*GroupMetadataKey) Versions() (lowest, highest int16) { return 0, 0 }
 
-// AppendTo encodes the record in the given version. Fields that this version lacks are left out.
+// AppendTo encodes the record in the given version. Fields of other versions are left out.
 func (v *GroupMetadataKey) AppendTo(dst []byte, version int16) []byte {
 	return v.appendTo(dst, version)
 }
@@ -202,7 +202,7 @@ func (*GroupMetadataValue) ApiKey() int16 { return 2 }
 // Versions returns the lowest and the highest version of the record.
 func (*GroupMetadataValue) Versions() (lowest, highest int16) { return 0, 4 }
 
-// AppendTo encodes the record in the given version. Fields that this version lacks are left out.
+// AppendTo encodes the record in the given version. Fields of other versions are left out.
 func (v *GroupMetadataValue) AppendTo(dst []byte, version int16) []byte {
 	return v.appendTo(dst, version)
 }

@@ -40,7 +40,7 @@ func (*KeptOffsetKey) ApiKey() int16 { return 10001 }
 // Versions returns the lowest and the highest version of the record.
 func (*KeptOffsetKey) Versions() (lowest, highest int16) { return 0, 0 }
 
-// AppendTo encodes the record in the given version. Fields that this version lacks are left out.
+// AppendTo encodes the record in the given version. Fields of other versions are left out.
 func (v *KeptOffsetKey) AppendTo(dst []byte, version int16) []byte { return v.appendTo(dst, version) }
 
 // ReadFrom decodes src into the record. src must contain exactly one record. Fields of type
@@ -94,7 +94,7 @@ func (*KeptOffsetValue) ApiKey() int16 { return 10001 }
 // Versions returns the lowest and the highest version of the record.
 func (*KeptOffsetValue) Versions() (lowest, highest int16) { return 0, 0 }
 
-// AppendTo encodes the record in the given version. Fields that this version lacks are left out.
+// AppendTo encodes the record in the given version. Fields of other versions are left out.
 func (v *KeptOffsetValue) AppendTo(dst []byte, version int16) []byte { return v.appendTo(dst, version) }
 
 // ReadFrom decodes src into the record. src must contain exactly one record. Fields of type

@@ -36,7 +36,7 @@ func (*LegacyOffsetCommitKey) ApiKey() int16 { return 0 }
 // Versions returns the lowest and the highest version of the record.
 func (*LegacyOffsetCommitKey) Versions() (lowest, highest int16) { return 0, 0 }
 
-// AppendTo encodes the record in the given version. Fields that this version lacks are left out.
+// AppendTo encodes the record in the given version. Fields of other versions are left out.
 func (v *LegacyOffsetCommitKey) AppendTo(dst []byte, version int16) []byte {
 	return v.appendTo(dst, version)
 }
@@ -82,7 +82,7 @@ func (*LegacyOffsetCommitValue) ApiKey() int16 { return 0 }
 // Versions returns the lowest and the highest version of the record.
 func (*LegacyOffsetCommitValue) Versions() (lowest, highest int16) { return 0, 0 }
 
-// AppendTo encodes the record in the given version. Fields that this version lacks are left out.
+// AppendTo encodes the record in the given version. Fields of other versions are left out.
 func (v *LegacyOffsetCommitValue) AppendTo(dst []byte, version int16) []byte {
 	return v.appendTo(dst, version)
 }

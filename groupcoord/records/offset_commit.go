@@ -36,7 +36,7 @@ func (*OffsetCommitKey) ApiKey() int16 { return 1 }
 // Versions returns the lowest and the highest version of the record.
 func (*OffsetCommitKey) Versions() (lowest, highest int16) { return 0, 0 }
 
-// AppendTo encodes the record in the given version. Fields that this version lacks are left out.
+// AppendTo encodes the record in the given version. Fields of other versions are left out.
 func (v *OffsetCommitKey) AppendTo(dst []byte, version int16) []byte { return v.appendTo(dst, version) }
 
 // ReadFrom decodes src into the record. src must contain exactly one record. Fields of type
@@ -139,7 +139,7 @@ func (*OffsetCommitValue) ApiKey() int16 { return 1 }
 // Versions returns the lowest and the highest version of the record.
 func (*OffsetCommitValue) Versions() (lowest, highest int16) { return 0, 4 }
 
-// AppendTo encodes the record in the given version. Fields that this version lacks are left out.
+// AppendTo encodes the record in the given version. Fields of other versions are left out.
 func (v *OffsetCommitValue) AppendTo(dst []byte, version int16) []byte {
 	return v.appendTo(dst, version)
 }

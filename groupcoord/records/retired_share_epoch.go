@@ -27,7 +27,7 @@ func (*RetiredShareEpochKey) ApiKey() int16 { return 10002 }
 // Versions returns the lowest and the highest version of the record.
 func (*RetiredShareEpochKey) Versions() (lowest, highest int16) { return 0, 0 }
 
-// AppendTo encodes the record in the given version. Fields that this version lacks are left out.
+// AppendTo encodes the record in the given version. Fields of other versions are left out.
 func (v *RetiredShareEpochKey) AppendTo(dst []byte, version int16) []byte {
 	return v.appendTo(dst, version)
 }
@@ -69,7 +69,7 @@ func (*RetiredShareEpochValue) ApiKey() int16 { return 10002 }
 // Versions returns the lowest and the highest version of the record.
 func (*RetiredShareEpochValue) Versions() (lowest, highest int16) { return 0, 0 }
 
-// AppendTo encodes the record in the given version. Fields that this version lacks are left out.
+// AppendTo encodes the record in the given version. Fields of other versions are left out.
 func (v *RetiredShareEpochValue) AppendTo(dst []byte, version int16) []byte {
 	return v.appendTo(dst, version)
 }

@@ -40,7 +40,7 @@ func (*ShareClaimKey) ApiKey() int16 { return 10000 }
 // Versions returns the lowest and the highest version of the record.
 func (*ShareClaimKey) Versions() (lowest, highest int16) { return 0, 0 }
 
-// AppendTo encodes the record in the given version. Fields that this version lacks are left out.
+// AppendTo encodes the record in the given version. Fields of other versions are left out.
 func (v *ShareClaimKey) AppendTo(dst []byte, version int16) []byte { return v.appendTo(dst, version) }
 
 // ReadFrom decodes src into the record. src must contain exactly one record. Fields of type
@@ -110,7 +110,7 @@ func (*ShareClaimValue) ApiKey() int16 { return 10000 }
 // Versions returns the lowest and the highest version of the record.
 func (*ShareClaimValue) Versions() (lowest, highest int16) { return 0, 0 }
 
-// AppendTo encodes the record in the given version. Fields that this version lacks are left out.
+// AppendTo encodes the record in the given version. Fields of other versions are left out.
 func (v *ShareClaimValue) AppendTo(dst []byte, version int16) []byte { return v.appendTo(dst, version) }
 
 // ReadFrom decodes src into the record. src must contain exactly one record. Fields of type

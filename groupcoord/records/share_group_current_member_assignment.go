@@ -33,7 +33,7 @@ func (*ShareGroupCurrentMemberAssignmentKey) ApiKey() int16 { return 14 }
 // Versions returns the lowest and the highest version of the record.
 func (*ShareGroupCurrentMemberAssignmentKey) Versions() (lowest, highest int16) { return 0, 0 }
 
-// AppendTo encodes the record in the given version. Fields that this version lacks are left out.
+// AppendTo encodes the record in the given version. Fields of other versions are left out.
 func (v *ShareGroupCurrentMemberAssignmentKey) AppendTo(dst []byte, version int16) []byte {
 	return v.appendTo(dst, version)
 }
@@ -109,7 +109,7 @@ func (*ShareGroupCurrentMemberAssignmentValue) ApiKey() int16 { return 14 }
 // Versions returns the lowest and the highest version of the record.
 func (*ShareGroupCurrentMemberAssignmentValue) Versions() (lowest, highest int16) { return 0, 0 }
 
-// AppendTo encodes the record in the given version. Fields that this version lacks are left out.
+// AppendTo encodes the record in the given version. Fields of other versions are left out.
 func (v *ShareGroupCurrentMemberAssignmentValue) AppendTo(dst []byte, version int16) []byte {
 	return v.appendTo(dst, version)
 }

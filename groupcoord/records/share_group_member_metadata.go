@@ -32,7 +32,7 @@ func (*ShareGroupMemberMetadataKey) ApiKey() int16 { return 10 }
 // Versions returns the lowest and the highest version of the record.
 func (*ShareGroupMemberMetadataKey) Versions() (lowest, highest int16) { return 0, 0 }
 
-// AppendTo encodes the record in the given version. Fields that this version lacks are left out.
+// AppendTo encodes the record in the given version. Fields of other versions are left out.
 func (v *ShareGroupMemberMetadataKey) AppendTo(dst []byte, version int16) []byte {
 	return v.appendTo(dst, version)
 }
@@ -83,7 +83,7 @@ func (*ShareGroupMemberMetadataValue) ApiKey() int16 { return 10 }
 // Versions returns the lowest and the highest version of the record.
 func (*ShareGroupMemberMetadataValue) Versions() (lowest, highest int16) { return 0, 0 }
 
-// AppendTo encodes the record in the given version. Fields that this version lacks are left out.
+// AppendTo encodes the record in the given version. Fields of other versions are left out.
 func (v *ShareGroupMemberMetadataValue) AppendTo(dst []byte, version int16) []byte {
 	return v.appendTo(dst, version)
 }

@@ -29,7 +29,7 @@ func (*ShareGroupMetadataKey) ApiKey() int16 { return 11 }
 // Versions returns the lowest and the highest version of the record.
 func (*ShareGroupMetadataKey) Versions() (lowest, highest int16) { return 0, 0 }
 
-// AppendTo encodes the record in the given version. Fields that this version lacks are left out.
+// AppendTo encodes the record in the given version. Fields of other versions are left out.
 func (v *ShareGroupMetadataKey) AppendTo(dst []byte, version int16) []byte {
 	return v.appendTo(dst, version)
 }
@@ -75,7 +75,7 @@ func (*ShareGroupMetadataValue) ApiKey() int16 { return 11 }
 // Versions returns the lowest and the highest version of the record.
 func (*ShareGroupMetadataValue) Versions() (lowest, highest int16) { return 0, 0 }
 
-// AppendTo encodes the record in the given version. Fields that this version lacks are left out.
+// AppendTo encodes the record in the given version. Fields of other versions are left out.
 func (v *ShareGroupMetadataValue) AppendTo(dst []byte, version int16) []byte {
 	return v.appendTo(dst, version)
 }

@@ -30,7 +30,7 @@ func (*ShareGroupStatePartitionMetadataKey) ApiKey() int16 { return 15 }
 // Versions returns the lowest and the highest version of the record.
 func (*ShareGroupStatePartitionMetadataKey) Versions() (lowest, highest int16) { return 0, 0 }
 
-// AppendTo encodes the record in the given version. Fields that this version lacks are left out.
+// AppendTo encodes the record in the given version. Fields of other versions are left out.
 func (v *ShareGroupStatePartitionMetadataKey) AppendTo(dst []byte, version int16) []byte {
 	return v.appendTo(dst, version)
 }
@@ -130,7 +130,7 @@ func (*ShareGroupStatePartitionMetadataValue) ApiKey() int16 { return 15 }
 // Versions returns the lowest and the highest version of the record.
 func (*ShareGroupStatePartitionMetadataValue) Versions() (lowest, highest int16) { return 0, 0 }
 
-// AppendTo encodes the record in the given version. Fields that this version lacks are left out.
+// AppendTo encodes the record in the given version. Fields of other versions are left out.
 func (v *ShareGroupStatePartitionMetadataValue) AppendTo(dst []byte, version int16) []byte {
 	return v.appendTo(dst, version)
 }

@@ -33,7 +33,7 @@ func (*ShareGroupTargetAssignmentMemberKey) ApiKey() int16 { return 13 }
 // Versions returns the lowest and the highest version of the record.
 func (*ShareGroupTargetAssignmentMemberKey) Versions() (lowest, highest int16) { return 0, 0 }
 
-// AppendTo encodes the record in the given version. Fields that this version lacks are left out.
+// AppendTo encodes the record in the given version. Fields of other versions are left out.
 func (v *ShareGroupTargetAssignmentMemberKey) AppendTo(dst []byte, version int16) []byte {
 	return v.appendTo(dst, version)
 }
@@ -98,7 +98,7 @@ func (*ShareGroupTargetAssignmentMemberValue) ApiKey() int16 { return 13 }
 // Versions returns the lowest and the highest version of the record.
 func (*ShareGroupTargetAssignmentMemberValue) Versions() (lowest, highest int16) { return 0, 0 }
 
-// AppendTo encodes the record in the given version. Fields that this version lacks are left out.
+// AppendTo encodes the record in the given version. Fields of other versions are left out.
 func (v *ShareGroupTargetAssignmentMemberValue) AppendTo(dst []byte, version int16) []byte {
 	return v.appendTo(dst, version)
 }

@@ -29,7 +29,7 @@ func (*ShareGroupTargetAssignmentMetadataKey) ApiKey() int16 { return 12 }
 // Versions returns the lowest and the highest version of the record.
 func (*ShareGroupTargetAssignmentMetadataKey) Versions() (lowest, highest int16) { return 0, 0 }
 
-// AppendTo encodes the record in the given version. Fields that this version lacks are left out.
+// AppendTo encodes the record in the given version. Fields of other versions are left out.
 func (v *ShareGroupTargetAssignmentMetadataKey) AppendTo(dst []byte, version int16) []byte {
 	return v.appendTo(dst, version)
 }
@@ -93,7 +93,7 @@ func (*ShareGroupTargetAssignmentMetadataValue) ApiKey() int16 { return 12 }
 // Versions returns the lowest and the highest version of the record.
 func (*ShareGroupTargetAssignmentMetadataValue) Versions() (lowest, highest int16) { return 0, 0 }
 
-// AppendTo encodes the record in the given version. Fields that this version lacks are left out.
+// AppendTo encodes the record in the given version. Fields of other versions are left out.
 func (v *ShareGroupTargetAssignmentMetadataValue) AppendTo(dst []byte, version int16) []byte {
 	return v.appendTo(dst, version)
 }

@@ -32,7 +32,7 @@ func (*StreamsGroupCurrentMemberAssignmentKey) ApiKey() int16 { return 22 }
 // Versions returns the lowest and the highest version of the record.
 func (*StreamsGroupCurrentMemberAssignmentKey) Versions() (lowest, highest int16) { return 0, 0 }
 
-// AppendTo encodes the record in the given version. Fields that this version lacks are left out.
+// AppendTo encodes the record in the given version. Fields of other versions are left out.
 func (v *StreamsGroupCurrentMemberAssignmentKey) AppendTo(dst []byte, version int16) []byte {
 	return v.appendTo(dst, version)
 }
@@ -172,7 +172,7 @@ func (*StreamsGroupCurrentMemberAssignmentValue) ApiKey() int16 { return 22 }
 // Versions returns the lowest and the highest version of the record.
 func (*StreamsGroupCurrentMemberAssignmentValue) Versions() (lowest, highest int16) { return 0, 0 }
 
-// AppendTo encodes the record in the given version. Fields that this version lacks are left out.
+// AppendTo encodes the record in the given version. Fields of other versions are left out.
 func (v *StreamsGroupCurrentMemberAssignmentValue) AppendTo(dst []byte, version int16) []byte {
 	return v.appendTo(dst, version)
 }

@@ -32,7 +32,7 @@ func (*StreamsGroupMemberMetadataKey) ApiKey() int16 { return 19 }
 // Versions returns the lowest and the highest version of the record.
 func (*StreamsGroupMemberMetadataKey) Versions() (lowest, highest int16) { return 0, 0 }
 
-// AppendTo encodes the record in the given version. Fields that this version lacks are left out.
+// AppendTo encodes the record in the given version. Fields of other versions are left out.
 func (v *StreamsGroupMemberMetadataKey) AppendTo(dst []byte, version int16) []byte {
 	return v.appendTo(dst, version)
 }
@@ -158,7 +158,7 @@ func (*StreamsGroupMemberMetadataValue) ApiKey() int16 { return 19 }
 // Versions returns the lowest and the highest version of the record.
 func (*StreamsGroupMemberMetadataValue) Versions() (lowest, highest int16) { return 0, 0 }
 
-// AppendTo encodes the record in the given version. Fields that this version lacks are left out.
+// AppendTo encodes the record in the given version. Fields of other versions are left out.
 func (v *StreamsGroupMemberMetadataValue) AppendTo(dst []byte, version int16) []byte {
 	return v.appendTo(dst, version)
 }

@@ -29,7 +29,7 @@ func (*StreamsGroupMetadataKey) ApiKey() int16 { return 17 }
 // Versions returns the lowest and the highest version of the record.
 func (*StreamsGroupMetadataKey) Versions() (lowest, highest int16) { return 0, 0 }
 
-// AppendTo encodes the record in the given version. Fields that this version lacks are left out.
+// AppendTo encodes the record in the given version. Fields of other versions are left out.
 func (v *StreamsGroupMetadataKey) AppendTo(dst []byte, version int16) []byte {
 	return v.appendTo(dst, version)
 }
@@ -165,7 +165,7 @@ func (*StreamsGroupMetadataValue) ApiKey() int16 { return 17 }
 // Versions returns the lowest and the highest version of the record.
 func (*StreamsGroupMetadataValue) Versions() (lowest, highest int16) { return 0, 0 }
 
-// AppendTo encodes the record in the given version. Fields that this version lacks are left out.
+// AppendTo encodes the record in the given version. Fields of other versions are left out.
 func (v *StreamsGroupMetadataValue) AppendTo(dst []byte, version int16) []byte {
 	return v.appendTo(dst, version)
 }

@@ -32,7 +32,7 @@ func (*StreamsGroupTargetAssignmentMemberKey) ApiKey() int16 { return 21 }
 // Versions returns the lowest and the highest version of the record.
 func (*StreamsGroupTargetAssignmentMemberKey) Versions() (lowest, highest int16) { return 0, 0 }
 
-// AppendTo encodes the record in the given version. Fields that this version lacks are left out.
+// AppendTo encodes the record in the given version. Fields of other versions are left out.
 func (v *StreamsGroupTargetAssignmentMemberKey) AppendTo(dst []byte, version int16) []byte {
 	return v.appendTo(dst, version)
 }
@@ -109,7 +109,7 @@ func (*StreamsGroupTargetAssignmentMemberValue) ApiKey() int16 { return 21 }
 // Versions returns the lowest and the highest version of the record.
 func (*StreamsGroupTargetAssignmentMemberValue) Versions() (lowest, highest int16) { return 0, 0 }
 
-// AppendTo encodes the record in the given version. Fields that this version lacks are left out.
+// AppendTo encodes the record in the given version. Fields of other versions are left out.
 func (v *StreamsGroupTargetAssignmentMemberValue) AppendTo(dst []byte, version int16) []byte {
 	return v.appendTo(dst, version)
 }

@@ -29,7 +29,7 @@ func (*StreamsGroupTargetAssignmentMetadataKey) ApiKey() int16 { return 20 }
 // Versions returns the lowest and the highest version of the record.
 func (*StreamsGroupTargetAssignmentMetadataKey) Versions() (lowest, highest int16) { return 0, 0 }
 
-// AppendTo encodes the record in the given version. Fields that this version lacks are left out.
+// AppendTo encodes the record in the given version. Fields of other versions are left out.
 func (v *StreamsGroupTargetAssignmentMetadataKey) AppendTo(dst []byte, version int16) []byte {
 	return v.appendTo(dst, version)
 }
@@ -93,7 +93,7 @@ func (*StreamsGroupTargetAssignmentMetadataValue) ApiKey() int16 { return 20 }
 // Versions returns the lowest and the highest version of the record.
 func (*StreamsGroupTargetAssignmentMetadataValue) Versions() (lowest, highest int16) { return 0, 0 }
 
-// AppendTo encodes the record in the given version. Fields that this version lacks are left out.
+// AppendTo encodes the record in the given version. Fields of other versions are left out.
 func (v *StreamsGroupTargetAssignmentMetadataValue) AppendTo(dst []byte, version int16) []byte {
 	return v.appendTo(dst, version)
 }

@@ -29,7 +29,7 @@ func (*StreamsGroupTopologyKey) ApiKey() int16 { return 23 }
 // Versions returns the lowest and the highest version of the record.
 func (*StreamsGroupTopologyKey) Versions() (lowest, highest int16) { return 0, 0 }
 
-// AppendTo encodes the record in the given version. Fields that this version lacks are left out.
+// AppendTo encodes the record in the given version. Fields of other versions are left out.
 func (v *StreamsGroupTopologyKey) AppendTo(dst []byte, version int16) []byte {
 	return v.appendTo(dst, version)
 }
@@ -193,7 +193,7 @@ func (*StreamsGroupTopologyValue) ApiKey() int16 { return 23 }
 // Versions returns the lowest and the highest version of the record.
 func (*StreamsGroupTopologyValue) Versions() (lowest, highest int16) { return 0, 0 }
 
-// AppendTo encodes the record in the given version. Fields that this version lacks are left out.
+// AppendTo encodes the record in the given version. Fields of other versions are left out.
 func (v *StreamsGroupTopologyValue) AppendTo(dst []byte, version int16) []byte {
 	return v.appendTo(dst, version)
 }

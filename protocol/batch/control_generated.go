@@ -71,7 +71,7 @@ func (v *LeaderChange) read(r *wire.Reader, version int16) {
 // Versions returns the lowest and the highest version of the record.
 func (*LeaderChange) Versions() (lowest, highest int16) { return 0, 1 }
 
-// AppendTo encodes the record in the given version. Fields that this version lacks are left out.
+// AppendTo encodes the record in the given version. Fields of other versions are left out.
 func (v *LeaderChange) AppendTo(dst []byte, version int16) []byte { return v.appendTo(dst, version) }
 
 // ReadFrom decodes src into the record. src must contain exactly one record. Fields of type
@@ -135,7 +135,7 @@ func (v *SnapshotHeader) read(r *wire.Reader, _ int16) {
 // Versions returns the lowest and the highest version of the record.
 func (*SnapshotHeader) Versions() (lowest, highest int16) { return 0, 0 }
 
-// AppendTo encodes the record in the given version. Fields that this version lacks are left out.
+// AppendTo encodes the record in the given version. Fields of other versions are left out.
 func (v *SnapshotHeader) AppendTo(dst []byte, version int16) []byte { return v.appendTo(dst, version) }
 
 // ReadFrom decodes src into the record. src must contain exactly one record. Fields of type
@@ -173,7 +173,7 @@ func (v *SnapshotFooter) read(r *wire.Reader, _ int16) {
 // Versions returns the lowest and the highest version of the record.
 func (*SnapshotFooter) Versions() (lowest, highest int16) { return 0, 0 }
 
-// AppendTo encodes the record in the given version. Fields that this version lacks are left out.
+// AppendTo encodes the record in the given version. Fields of other versions are left out.
 func (v *SnapshotFooter) AppendTo(dst []byte, version int16) []byte { return v.appendTo(dst, version) }
 
 // ReadFrom decodes src into the record. src must contain exactly one record. Fields of type
@@ -216,7 +216,7 @@ func (v *KRaftVersion) read(r *wire.Reader, _ int16) {
 // Versions returns the lowest and the highest version of the record.
 func (*KRaftVersion) Versions() (lowest, highest int16) { return 0, 0 }
 
-// AppendTo encodes the record in the given version. Fields that this version lacks are left out.
+// AppendTo encodes the record in the given version. Fields of other versions are left out.
 func (v *KRaftVersion) AppendTo(dst []byte, version int16) []byte { return v.appendTo(dst, version) }
 
 // ReadFrom decodes src into the record. src must contain exactly one record. Fields of type
@@ -335,7 +335,7 @@ func (v *Voters) read(r *wire.Reader, version int16) {
 // Versions returns the lowest and the highest version of the record.
 func (*Voters) Versions() (lowest, highest int16) { return 0, 0 }
 
-// AppendTo encodes the record in the given version. Fields that this version lacks are left out.
+// AppendTo encodes the record in the given version. Fields of other versions are left out.
 func (v *Voters) AppendTo(dst []byte, version int16) []byte { return v.appendTo(dst, version) }
 
 // ReadFrom decodes src into the record. src must contain exactly one record. Fields of type

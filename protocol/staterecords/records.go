@@ -30,7 +30,7 @@ func (*TransactionLogKey) ApiKey() int16 { return 0 }
 // Versions returns the lowest and the highest version of the record.
 func (*TransactionLogKey) Versions() (lowest, highest int16) { return 0, 0 }
 
-// AppendTo encodes the record in the given version. Fields that this version lacks are left out.
+// AppendTo encodes the record in the given version. Fields of other versions are left out.
 func (v *TransactionLogKey) AppendTo(dst []byte, version int16) []byte {
 	return v.appendTo(dst, version)
 }
@@ -201,7 +201,7 @@ func (*TransactionLogValue) ApiKey() int16 { return 0 }
 // Versions returns the lowest and the highest version of the record.
 func (*TransactionLogValue) Versions() (lowest, highest int16) { return 0, 1 }
 
-// AppendTo encodes the record in the given version. Fields that this version lacks are left out.
+// AppendTo encodes the record in the given version. Fields of other versions are left out.
 func (v *TransactionLogValue) AppendTo(dst []byte, version int16) []byte {
 	return v.appendTo(dst, version)
 }
@@ -247,7 +247,7 @@ func (*ShareSnapshotKey) ApiKey() int16 { return 0 }
 // Versions returns the lowest and the highest version of the record.
 func (*ShareSnapshotKey) Versions() (lowest, highest int16) { return 0, 0 }
 
-// AppendTo encodes the record in the given version. Fields that this version lacks are left out.
+// AppendTo encodes the record in the given version. Fields of other versions are left out.
 func (v *ShareSnapshotKey) AppendTo(dst []byte, version int16) []byte {
 	return v.appendTo(dst, version)
 }
@@ -376,7 +376,7 @@ func (*ShareSnapshotValue) ApiKey() int16 { return 0 }
 // Versions returns the lowest and the highest version of the record.
 func (*ShareSnapshotValue) Versions() (lowest, highest int16) { return 0, 0 }
 
-// AppendTo encodes the record in the given version. Fields that this version lacks are left out.
+// AppendTo encodes the record in the given version. Fields of other versions are left out.
 func (v *ShareSnapshotValue) AppendTo(dst []byte, version int16) []byte {
 	return v.appendTo(dst, version)
 }
@@ -422,7 +422,7 @@ func (*ShareUpdateKey) ApiKey() int16 { return 1 }
 // Versions returns the lowest and the highest version of the record.
 func (*ShareUpdateKey) Versions() (lowest, highest int16) { return 0, 0 }
 
-// AppendTo encodes the record in the given version. Fields that this version lacks are left out.
+// AppendTo encodes the record in the given version. Fields of other versions are left out.
 func (v *ShareUpdateKey) AppendTo(dst []byte, version int16) []byte { return v.appendTo(dst, version) }
 
 // ReadFrom decodes src into the record. src must contain exactly one record. Fields of type
@@ -539,7 +539,7 @@ func (*ShareUpdateValue) ApiKey() int16 { return 1 }
 // Versions returns the lowest and the highest version of the record.
 func (*ShareUpdateValue) Versions() (lowest, highest int16) { return 0, 0 }
 
-// AppendTo encodes the record in the given version. Fields that this version lacks are left out.
+// AppendTo encodes the record in the given version. Fields of other versions are left out.
 func (v *ShareUpdateValue) AppendTo(dst []byte, version int16) []byte {
 	return v.appendTo(dst, version)
 }

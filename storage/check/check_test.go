@@ -220,7 +220,7 @@ var planted = []struct {
 	}, noneLog, -2, "the one before ends at", false},
 	{"an entry of the offset index", func(d disk) { d.flip(metaLog+".index", 7) }, metaLog + ".index", 0, "no batch begins at byte", false},
 	{"an offset in it", func(d disk) { d.flip(metaLog+".index", 11) }, metaLog + ".index", 8, "not above the one before", true},
-	{"incomplete entry", func(d disk) { d.edit(metaLog+".index", func(b []byte) []byte { return b[:12] }) }, metaLog + ".index", 8, "no whole entry", true},
+	{"incomplete entry", func(d disk) { d.edit(metaLog+".index", func(b []byte) []byte { return b[:12] }) }, metaLog + ".index", 8, "not a whole entry", true},
 	{"an index beyond the log", func(d disk) {
 		d.edit(metaLog+".index", func(b []byte) []byte { return append(b, 0, 0, 255, 0, 0, 255, 0, 0) })
 	}, metaLog + ".index", 16, "the batches end at", true},

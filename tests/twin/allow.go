@@ -71,7 +71,7 @@ var allowedStreams = []Allowed{
 	{aboutStreamsGroups, `^StreamsGroupHeartbeat .*: joins (an? (empty )?\w+ group|a group that has only offsets)$`,
 		`^2 ErrorCode$`, "A StreamsGroupHeartbeat that does not join is answered UNKNOWN_MEMBER_ID by a group of " +
 			"another type. Kafka answers GROUP_ID_NOT_FOUND"},
-	{aboutGroups, `^StreamsGroupHeartbeat .*: static: instance is in use$`, `^1 ErrorCode$`, "A member of a " +
+	{aboutGroups, `^StreamsGroupHeartbeat .*: static: instance is in use$`, `^1 (ErrorCode|ThrottleMillis)$`, "A member of a " +
 		"consumer or streams group that joins with the instance id of another one gets the retriable " +
 		"COORDINATOR_LOAD_IN_PROGRESS, until that member expires or sends a heartbeat. Kafka answers " +
 		"UNRELEASED_INSTANCE_ID at once, which ends a static member that restarts after a crash"},

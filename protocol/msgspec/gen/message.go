@@ -20,7 +20,7 @@ func (g *generator) message(m *msgspec.Message) error {
 	}
 	g.f("// Versions returns the lowest and the highest version of the record.")
 	g.f("func (*%s) Versions() (lowest, highest int16) { return %d, %d }\n", m.Name, m.Versions.Min, m.Versions.Max)
-	g.f("// AppendTo encodes the record in the given version. Fields that this version is missing are left out.")
+	g.f("// AppendTo encodes the record in the given version. Fields of other versions are left out.")
 	g.f("func (v *%s) AppendTo(dst []byte, version int16) []byte { return v.appendTo(dst, version) }\n", m.Name)
 	g.f("// ReadFrom decodes src into the record. src must contain exactly one record. Fields of type")
 	g.f("// []byte share their memory with src.")

@@ -43,7 +43,7 @@ func TestAddresses(t *testing.T) {
 	}
 	folder, err := objects.Open(options(t, "", class+"filesystem.FileSystemStorage", "root=/a", "overwrite.enabled=true"))
 	must(t, err)
-	if got := folder.String(); got != filepath.FromSlash("directory /a") {
+	if got := folder.String(); got != filepath.FromSlash("folder /a") {
 		t.Errorf("the store is %s", got)
 	}
 }

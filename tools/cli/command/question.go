@@ -17,7 +17,7 @@ import (
 )
 
 // ErrDeclined means that the user has not answered a question with yes.
-var ErrDeclined = errors.New("nothing was changed; answer y within a minute, or add --execute")
+var ErrDeclined = errors.New("nothing was changed; run the command again and answer y, or add --execute")
 
 // maxAnswerBytes is the length of a terminal's line on Linux. An unread rest of the line would go to the shell.
 const maxAnswerBytes = 4096

@@ -113,8 +113,8 @@ var mutants = []mutant.Mutant{
 		New:  "	return (!MUTANT || later == c.lastLeader()) && reported && mayHaveCommittedAlone &&"}}},
 	{Name: "a session is backdated too far", Edits: []mutant.Edit{{ // as if no heartbeat followed the last fetch
 		File: "controller/decide/broker_sessions.go",
-		Old:  "s.contact-3*quarter))\n",
-		New:  "s.contact-3*quarter))\n	if MUTANT {\n		s.contact = fetched - quarter\n	}\n"}}},
+		Old:  "elected-3*quarter))\n",
+		New:  "elected-3*quarter))\n	if MUTANT {\n		s.contact = fetched - quarter\n	}\n"}}},
 	{Name: "a deposed controller answers heartbeats", Edits: []mutant.Edit{{
 		File: "controller/active/requests.go",
 		Old:  "	case err == nil:\n",
