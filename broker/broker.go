@@ -212,7 +212,7 @@ func (b *Broker) newHandler(topics *forward.TopicCreator, producerIDs *forward.P
 		ProducerIDs: producerIDs, Transactions: b.txns,
 		Cluster: &api.Cluster{ID: o.ClusterID, Image: b.Image, AsServed: b.replicas.AsServed, KRaftVersion: o.KRaftVersion, OtherHistory: o.OtherHistory,
 			Impaired: b.replicas.Impairments.Findings, HasLease: b.replicas.HasLease, FormerMirrorSource: b.replicas.FormerMirrorSource},
-		Config: b.config, CheckConfig: o.CheckConfig, Forward: o.Links.Requests,
+		Config: b.config, CheckConfig: o.CheckConfig, Forward: o.Links.Requests, ForwardElections: o.Links.Elections,
 		Topics: topics, InternalTopics: forward.NewInternalTopics(o.Links.Topics, o.Logger.Named(GroupsLogger)),
 		Groups: b.groups, ShareStates: b.shares, Quotas: b.quotas, Telemetry: b.telemetry,
 		ShareGroups: b.readers, Claims: b.claims.Receive, Loggers: o.Loggers, Authorizer: o.Authorizer, Auditor: o.Auditor,

@@ -29,7 +29,7 @@ func unusedParts(t testing.TB) Parts {
 	return Parts{
 		Node: testNode, Replicas: &replica.Manager{}, Sessions: &fetchsession.Cache{}, ProducerIDs: struct{ ProducerIDs }{},
 		Cluster: &Cluster{Image: image.Empty}, Config: liveconfig.New(liveconfig.Options{Node: testNode, Static: static}),
-		CheckConfig: func(*configs.Values) error { return nil }, Forward: &forward.Client{},
+		CheckConfig: func(*configs.Values) error { return nil }, Forward: &forward.Client{}, ForwardElections: &forward.Client{},
 		Topics: &forward.TopicCreator{}, InternalTopics: &forward.InternalTopics{}, Schemas: &registry.Store{},
 		Loggers: &loglevels.Levels{}, Groups: struct{ Groups }{}, Transactions: struct{ Transactions }{},
 		Telemetry: telemetry.New(1<<20, func() int64 { return 0 }, nil), ShareStates: struct{ ShareStates }{}, ShareGroups: &sharegroup.Service{},

@@ -40,6 +40,7 @@ type Parts struct {
 	Cluster          *Cluster                // the metadata, for responses to clients
 	Config           *liveconfig.Config      // this broker's current configuration
 	Forward          *forward.Client         // sends requests to the active controller
+	ForwardElections *forward.Client         // the same for requests that may wait for a leadership transfer
 	Topics           *forward.TopicCreator   // creates topics automatically
 	InternalTopics   *forward.InternalTopics // creates the internal topics of streams groups
 	Loggers          *loglevels.Levels
@@ -76,6 +77,7 @@ func (p Parts) missing() (names []string) {
 		{"Config", p.Config},
 		{"CheckConfig", p.CheckConfig},
 		{"Forward", p.Forward},
+		{"ForwardElections", p.ForwardElections},
 		{"Topics", p.Topics},
 		{"InternalTopics", p.InternalTopics},
 		{"Loggers", p.Loggers},
@@ -141,14 +143,14 @@ func routes(p Parts) []route {
 		{apikey.DescribeLogDirs, newDescribeLogDirs(p)},
 		{apikey.SaslAuthenticate, saslAuthenticateHandler()},
 		{apikey.CreatePartitions, createPartitionsHandler(p.Forward)},
-		{apikey.ElectLeaders, electLeadersHandler(p.Forward)},
+		{apikey.ElectLeaders, electLeadersHandler(p.ForwardElections)},
 		{apikey.IncrementalAlterConfigs, incrementalAlterConfigsHandler(p)},
 		{apikey.CreateDelegationToken, createDelegationTokenHandler(p.Forward, p.Authorizer)},
 		{apikey.RenewDelegationToken, renewDelegationTokenHandler(p.Forward)},
 		{apikey.ExpireDelegationToken, expireDelegationTokenHandler(p.Forward)},
 		{apikey.DescribeDelegationToken, describeDelegationTokenHandler(p.Cluster, p.Config, p.Authorizer)},
 		{apikey.DeleteGroups, newDeleteGroups(p.Groups)},
-		{apikey.AlterPartitionReassignments, alterPartitionReassignmentsHandler(p.Forward)},
+		{apikey.AlterPartitionReassignments, alterPartitionReassignmentsHandler(p.ForwardElections)},
 		{apikey.ListPartitionReassignments, listPartitionReassignmentsHandler(p.Forward)},
 		{apikey.OffsetDelete, newOffsetDelete(p.Groups)},
 		{apikey.DescribeClientQuotas, describeClientQuotasHandler(p.Cluster)},

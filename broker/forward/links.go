@@ -8,14 +8,18 @@ import "github.com/gregorbroker/gregor/protocol/ids"
 type Links struct {
 	Reports  *Client // heartbeats, ISR changes and other requests of this node
 	Requests *Client // forwarded requests of clients
-	Topics   *Client // topics that are created automatically
-	Probes   *Client // checks of readiness, which give up soon
+	// Elections has the forwarded requests that may wait seconds for a leadership transfer.
+	Elections *Client
+	Topics    *Client // topics that are created automatically
+	Probes    *Client // checks of readiness, which give up soon
 }
 
 // NewLinks returns Links that connect when they are first used.
-func NewLinks(o Options) Links { return Links{New(o), New(o), New(o), New(o)} }
+func NewLinks(o Options) Links { return Links{New(o), New(o), New(o), New(o), New(o)} }
 
-func (l Links) all() []*Client { return []*Client{l.Reports, l.Requests, l.Topics, l.Probes} }
+func (l Links) all() []*Client {
+	return []*Client{l.Reports, l.Requests, l.Elections, l.Topics, l.Probes}
+}
 
 // SetLeader sets the leader of the metadata quorum.
 func (l Links) SetLeader(leader ids.LeaderAndEpoch) {

@@ -3,6 +3,7 @@ package replica
 import (
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/gregorbroker/gregor/controller/records"
@@ -13,18 +14,22 @@ import (
 // Before a planned election, the controller announces the successor and waits for this leader
 // (controller/decide/leader_transfers.go). From the announcement until the next leader epoch:
 //
-//   - Appends wait, for at most transferPauseMs. The followers then have the whole log, so no replica truncates after the
-//     election, and no producer repeats a stored batch. A refusal instead would use up the retries of clients.
+//   - Appends wait. The followers then get the whole log, so no replica truncates after the election, and no producer
+//     repeats a stored batch. A refusal instead would use up the retries of clients. The pause ends transferPauseMs after
+//     the partition was last unready, because the controller may be gone. Appends with acks=0 do not wait: their refusal
+//     closes the connection, with all records that were sent meanwhile.
 //   - Writes with acks=1 are answered only when they are committed, for at most extensions.TransferHoldMs. An election
 //     that comes after the pause therefore loses no acknowledged record either.
 //
-// The partition is ready when all its records are replicated. After transferCatchUpMs it is enough that the successor
-// has the acknowledged ones, because another follower may be slow or dead.
+// The partition is ready when the records before the pause are replicated. After transferCatchUpMs it is enough that the successor
+// has the acknowledged ones, because another follower may be slow or dead. A partition that is not ready when the
+// controller stops waiting stays unready, and both rules end at transferGiveUpMs.
 
 const (
 	transferCatchUpMs = 500
-	// transferPauseMs leaves time for the election after transferCatchUpMs.
-	transferPauseMs = 1000
+	// transferPauseMs is the time for an election.
+	transferPauseMs  = 1000
+	transferGiveUpMs = extensions.TransferWaitMs + transferPauseMs
 )
 
 // transfer is the announced end of one leader epoch. Its methods that report a state accept nil.
@@ -34,9 +39,11 @@ type transfer struct {
 	successor ids.NodeID
 	began     int64         // ms, on the clock Options.Monotonic
 	ended     chan struct{} // closed when the partition no longer has this transfer
+	unreadyAt atomic.Int64  // the latest age, before the controller's deadline, at which a heartbeat has named the partition
 
-	// Only UnreadyTransfers uses these fields.
+	// Only UnreadyTransfers writes these fields, and holds p.mu meanwhile.
 	acknowledged ids.Offset // end of the records that were acknowledged before the transfer; NoOffset until it is read
+	logEnd       ids.Offset // at the same time
 	isReady      bool
 }
 
@@ -70,7 +77,7 @@ func (m *Manager) UnreadyTransfers() (unready []ids.TopicIDPartition) {
 	defer m.transfers.mu.Unlock()
 	var running []*transfer
 	for _, t := range m.transfers.list {
-		if !t.holdsAcks() {
+		if t.ageMs() >= extensions.TransferHoldMs {
 			t.end()
 		}
 		if t.p.transfer.Load() != t {
@@ -78,6 +85,7 @@ func (m *Manager) UnreadyTransfers() (unready []ids.TopicIDPartition) {
 		}
 		running = append(running, t)
 		if !t.checkReady() {
+			t.extendPause()
 			unready = append(unready, replicaKey(t.p.TopicID(), t.p.index))
 		}
 	}
@@ -94,19 +102,21 @@ func (t *transfer) checkReady() bool {
 	}
 	defer p.mu.Unlock()
 	if t.acknowledged == ids.NoOffset { // each append that gets the lock from now on finds the transfer
-		t.acknowledged = p.maybeAcknowledged
+		t.acknowledged, t.logEnd = p.maybeAcknowledged, p.core.logEnd
 	}
-	t.isReady = p.core.isReplicated(p.topic.settings().MinISR) ||
-		t.ageMs() >= transferCatchUpMs && p.core.followerHas(t.successor, t.acknowledged)
+	age := t.ageMs()
+	isSafe := p.core.isReplicated(t.logEnd, p.topic.settings().MinISR) ||
+		age >= transferCatchUpMs && p.core.followerHas(t.successor, t.acknowledged)
+	t.isReady = isSafe && age < extensions.TransferWaitMs
 	return t.isReady
 }
 
-// isReplicated reports whether the ISR has the whole log, and the records are committed unless the ISR is too small.
-func (c *core) isReplicated(minISR int) bool {
+// isReplicated reports whether the ISR has the records before an offset, and they are committed unless the ISR is too small.
+func (c *core) isReplicated(end ids.Offset, minISR int) bool {
 	if len(c.isr) >= min(minISR, len(c.replicas)) {
-		return c.highWatermark >= c.logEnd
+		return c.highWatermark >= end
 	}
-	return !slices.ContainsFunc(c.followers, func(f follower) bool { return f.inSync && !c.followerHas(f.id, c.logEnd) })
+	return !slices.ContainsFunc(c.followers, func(f follower) bool { return f.inSync && !c.followerHas(f.id, end) })
 }
 
 // followerHas reports whether a follower in the ISR has all records before an offset.
@@ -116,9 +126,20 @@ func (c *core) followerHas(id ids.NodeID, end ids.Offset) bool {
 
 func (t *transfer) ageMs() int64 { return t.p.m.opts.Monotonic() - t.began }
 
-func (t *transfer) pauses() bool { return t != nil && t.ageMs() < transferPauseMs }
+func (t *transfer) pauses() bool { return t != nil && t.pauseLeftMs() > 0 }
 
-func (t *transfer) holdsAcks() bool { return t != nil && t.ageMs() < extensions.TransferHoldMs }
+func (t *transfer) pauseLeftMs() int64 { return t.unreadyAt.Load() + transferPauseMs - t.ageMs() }
+
+func (t *transfer) extendPause() {
+	if t.pauses() {
+		t.unreadyAt.Store(min(t.ageMs(), extensions.TransferWaitMs))
+	}
+}
+
+// holdsAcks needs p.mu.
+func (t *transfer) holdsAcks() bool {
+	return t != nil && (t.ageMs() < transferGiveUpMs || t.isReady && t.ageMs() < extensions.TransferHoldMs)
+}
 
 // PausesAppends reports whether an append would block, because the leader is about to change.
 func (p *Partition) PausesAppends() bool { return p.transfer.Load().pauses() }
@@ -129,8 +150,9 @@ func (t *transfer) awaitEndOfPause(earlier *Wakes) {
 	if earlier != nil {
 		earlier.Run()
 	}
-	m := t.p.m
-	m.workers.PauseUntil(t.ended, time.Duration(transferPauseMs-t.ageMs())*time.Millisecond)
+	for t.p.transfer.Load() == t && t.pauses() {
+		t.p.m.workers.PauseUntil(t.ended, time.Duration(t.pauseLeftMs())*time.Millisecond)
+	}
 }
 
 func (t *transfer) end() {

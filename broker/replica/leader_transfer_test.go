@@ -66,6 +66,7 @@ func TestTransferWithoutAnElectionEnds(t *testing.T) {
 		defer w.m.Close()
 		w.create("t", 1, 1, 1, 2)
 		w.announceTransferTo2()
+		w.wantReady("without records", true)
 		var a answers
 		go w.m.Append(tp("t", 0), oneBatch(1), AppendOptions{Acks: 1, Origin: all.Origin, Epoch: all.Epoch}, func(AppendResult) { a.ok.Add(1) })
 		synctest.Wait()
@@ -73,7 +74,10 @@ func TestTransferWithoutAnElectionEnds(t *testing.T) {
 		a.want(t, "after the pause, before the replication", 0, 0)
 		w.fetchAs2(w.fetchAs2(0))
 		a.want(t, "after the replication", 1, 0)
-		w.pass(extensions.TransferHoldMs - transferPauseMs)
+		w.pass(extensions.TransferHoldMs - transferPauseMs - 1)
+		a.send(w, 0, 1)
+		a.want(t, "while the election may still arrive", 1, 0)
+		w.pass(1)
 		a.send(w, 0, 1)
 		a.want(t, "after the transfer", 2, 0)
 		w.wantReady("after its end", true)
@@ -103,8 +107,57 @@ func TestTransferWaitsOnlyForAcknowledgedRecords(t *testing.T) {
 			w.create("t", 1, 1, 1, 2)
 			new(answers).send(w, 0, acks)
 			w.announceTransferTo2()
-			w.pass(extensions.TransferWaitMs)
+			w.pass(extensions.TransferWaitMs - 1)
 			w.wantReady("while the successor misses a record", want)
 		})
 	}
+}
+
+func TestTransferThatIsLateHoldsNoMoreWrites(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		defer w.m.Close()
+		w.create("t", 1, 1, 1, 2)
+		var a answers
+		a.send(w, 0, 1)
+		w.announceTransferTo2()
+		a.send(w, 0, 0)
+		a.want(t, "with acks=0 during the pause", 2, 0)
+		w.wantReady("before the follower has fetched", false)
+		go w.m.Append(tp("t", 0), oneBatch(1), AppendOptions{Acks: 1, Origin: all.Origin, Epoch: all.Epoch}, func(AppendResult) { a.ok.Add(1) })
+		w.staysUnready(transferGiveUpMs)
+		a.want(t, "when the controller no longer waits", 3, 0)
+		w.fetchAs2(2)
+		w.wantReady("when the follower misses only that write", false)
+	})
+}
+
+// staysUnready passes time, with the heartbeats of a leader whose successor lags.
+func (w *world) staysUnready(ms int64) {
+	w.t.Helper()
+	for range ms / 100 {
+		synctest.Wait()
+		w.pass(100)
+		w.wantReady("while the successor lags", false)
+	}
+}
+
+// A producer would repeat a batch that the leader appends between the end of the pause and the election.
+func TestTransferPausesWhileASlowSuccessorCatchesUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		defer w.m.Close()
+		w.create("t", 1, 1, 1, 2)
+		var a answers
+		a.send(w, 0, 1)
+		w.announceTransferTo2()
+		go w.m.Append(tp("t", 0), oneBatch(1), all, func(AppendResult) { a.failed.Add(1) })
+		w.staysUnready(3 * transferPauseMs)
+		if end := w.fetchAs2(w.fetchAs2(0)); end != 1 {
+			t.Fatalf("the log ends at %d during the pause", end)
+		}
+		w.wantReady("when the follower has the whole log", true)
+		w.lead("t", 1, 2, 1, 2)
+		a.want(t, "after the election", 1, 1)
+	})
 }

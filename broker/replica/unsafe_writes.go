@@ -39,7 +39,7 @@ func (m *Manager) unsafeTopics() (topics []ids.TopicID) {
 	return topics
 }
 
-// mayAckUnreplicated reports whether a write with acks=1 may be answered before the followers have it.
+// mayAckUnreplicated reports whether a write with acks=1 may be answered before the followers have it. The caller holds p.mu.
 func (p *Partition) mayAckUnreplicated() bool {
 	return !p.transfer.Load().holdsAcks() && p.May(authority.AckUnreplicated, ids.NoEpoch) == nil
 }

@@ -23,7 +23,7 @@
 //
 // A request that times out before its decision is not executed. A request that times out later may
 // still be committed. In both cases, the client gets REQUEST_TIMED_OUT. A request that replaces working
-// leaders is postponed until they have prepared for that, and later requests do not wait for it.
+// leaders is postponed until they have prepared for that. Later requests are decided meanwhile.
 //
 // The active controller also acts without a request: it fences brokers whose session has expired,
 // moves leadership back to preferred replicas, elects leaders for partitions that have no leader, and

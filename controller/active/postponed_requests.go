@@ -1,5 +1,18 @@
 package active
 
+import "github.com/gregorbroker/gregor/controller/decide"
+
+// After returns the command that continues a postponed decision.
+func (cmd Command) After(postponed *decide.Decision) Command {
+	elected := postponed.Elected
+	return func(e *decide.Env) (decide.Decision, error) {
+		if e.Elected == nil { // otherwise a later decision has set it
+			e.Elected = elected
+		}
+		return cmd(e)
+	}
+}
+
 // postponedRequest is a request whose elections wait for their leaders.
 type postponedRequest struct {
 	cmd   Command

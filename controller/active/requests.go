@@ -42,8 +42,8 @@ func (c *core) requestWithin(cmd Command, until int64, reply Reply, now int64) {
 		c.noOp(now)
 	}
 	from := len(c.pendingReplies)
-	if retryAt := c.request(cmd, reply, now); retryAt > 0 {
-		c.postponed.add(postponedRequest{cmd, reply, until}, retryAt)
+	if d := c.request(cmd, reply, now); d != nil {
+		c.postponed.add(postponedRequest{cmd.After(d), reply, until}, d.RetryAt)
 	}
 	for i := from; i < len(c.pendingReplies); i++ {
 		c.pendingReplies[i].until = until
@@ -71,11 +71,11 @@ func (c *core) expire(now int64) (next int64) {
 }
 
 // request() runs a command, appends the resulting records, and replies after they are committed. If the decision is
-// postponed, it does not reply, and returns the time by which the command must run again. Otherwise it returns 0.
-func (c *core) request(cmd Command, reply Reply, now int64) (retryAt int64) {
+// postponed, it does not reply, and returns the decision. Otherwise it returns nil.
+func (c *core) request(cmd Command, reply Reply, now int64) (postponed *decide.Decision) {
 	if c.epoch == notLeading || c.isDeposed {
 		reply(nil, ErrNotController)
-		return 0
+		return nil
 	}
 	d, err := c.decide(cmd, now)
 	if err == nil {
@@ -83,7 +83,7 @@ func (c *core) request(cmd Command, reply Reply, now int64) (retryAt int64) {
 	}
 	switch {
 	case err == nil && d.Postponed:
-		return d.RetryAt
+		return &d
 	case err == nil:
 		// The decision is based on the pending image. So even a response without records must wait until the
 		// pending image is committed.
@@ -100,7 +100,7 @@ func (c *core) request(cmd Command, reply Reply, now int64) (retryAt int64) {
 			reply(nil, err)
 		})
 	}
-	return 0
+	return nil
 }
 
 // clientError returns the error for the client. An unexpected error is logged and becomes

@@ -31,13 +31,13 @@ func (r *request) decideAndRecord(e *decide.Env, f func() (decide.Decision, erro
 		return decide.Decision{}, errLate
 	}
 	d, err := f()
-	if err != nil || r.auditor == nil || len(d.Records) == 0 || d.Postponed {
+	if err != nil || r.auditor == nil || len(d.Changes()) == 0 {
 		return d, err
 	}
 	if !r.isChange() {
 		return d, nil
 	}
-	if err := r.record(audit.Changes(e.Image, d.Records)); err != nil {
+	if err := r.record(audit.Changes(e.Image, d.Changes())); err != nil {
 		return decide.Decision{}, err
 	}
 	return d, nil

@@ -57,7 +57,7 @@ func BrokerHeartbeat(e *Env, req *kmsg.BrokerHeartbeatRequest, draining ...exten
 		case stateUnfenced:
 			e.unfence(&d, b, req.OfflineLogDirs)
 		case stateControlled:
-			awaitsTransfers = !e.stepDown(&d, b.ID, func(changes *Decision) { e.enterShutdown(changes, b) })
+			awaitsTransfers = !e.stepDown(&d, b, func(changes *Decision) { e.enterShutdown(changes, b) })
 		}
 	}
 	if awaitsTransfers {
@@ -66,13 +66,13 @@ func BrokerHeartbeat(e *Env, req *kmsg.BrokerHeartbeatRequest, draining ...exten
 	fenced := next == stateFenced || next == stateShutdownNow
 	d.Session = &SessionUpdate{Broker: b.ID, Epoch: b.Epoch, Heartbeat: true, MetadataOffset: req.CurrentMetadataOffset, OfflineDirs: req.OfflineLogDirs,
 		Fenced: fenced, ShuttingDown: next == stateControlled, Gone: next == stateShutdownNow, LogEnds: ends}
-	d.Session.Drains = next == stateUnfenced && (len(draining) > 0 || awaitsTransfers && e.Sessions.drains(b.ID))
+	d.Session.Drains = next == stateUnfenced && (len(draining) > 0 || awaitsTransfers)
 	d.Orderly = req.WantShutdown || d.Session.Drains
-	if !postponed {
+	if !postponed && !awaitsTransfers {
 		e.updateDirectories(&d, b, req)
 	}
 	if d.Session.Drains && !awaitsTransfers && len(d.Records) == 0 {
-		e.stepDown(&d, b.ID, func(changes *Decision) { e.handOverEarly(changes, b, draining) })
+		e.stepDown(&d, b, func(changes *Decision) { e.handOverEarly(changes, b, draining) })
 	}
 	if next == stateUnfenced && !awaitsTransfers && len(d.Records) == 0 {
 		e.giveWay(&d, b.ID)

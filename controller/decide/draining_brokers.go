@@ -11,9 +11,10 @@ import (
 
 // A broker drains while its stop waits for the running jobs of queues. It may be killed before these end, so it gives
 // up early whatever other brokers can take. Its registration then shows a controlled shutdown, so that no leader adds
-// it to an ISR again. For the partitions that it keeps, it still counts as active.
+// it to an ISR again. For the partitions that it keeps, it still counts as active. A stopping broker is in the same
+// state while its successors catch up.
 
-// drains reports whether a broker's latest heartbeat has named draining partitions.
+// drains reports whether a broker stops, but had to keep partitions at its latest heartbeat.
 func (l *Sessions) drains(id ids.NodeID) bool {
 	s := l.brokers[id]
 	return s != nil && s.drains

@@ -78,6 +78,9 @@ func (e *Env) electLeader(d *Decision, topic *image.Topic, name string, index in
 	if p == nil {
 		return errorf(kerr.UnknownTopicOrPartition, "No such partition as %s-%d", name, index)
 	}
+	if e.Elected[partitionKey{topic.ID, index}] {
+		return nil
+	}
 	if how == preferred && p.Leader == p.Preferred() || how == unclean && p.HasLeader() {
 		return errorf(kerr.ElectionNotNeeded, "%s", electionNotNeeded)
 	}

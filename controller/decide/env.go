@@ -60,6 +60,7 @@ type Env struct {
 	KRaftVersion int16
 	Voters       []ids.NodeID
 	Sessions     *Sessions
+	Elected      Elected // nil unless the request was postponed
 	// Forwarded is set if a broker forwarded the request for its client.
 	Forwarded bool
 	// Charge counts created or deleted partitions against the controller mutation quota
@@ -84,8 +85,9 @@ type Decision struct {
 	// RetryAt is set if the decision has left out elections that wait for their leaders (leader_transfers.go). The caller
 	// repeats the decision at that time, and after each heartbeat for which Sessions.AwaitsLeader is true.
 	RetryAt int64
-	// Postponed is set if the request has no response yet. The records then only announce transfers.
+	// Postponed is set if the request has no response yet. The caller passes Elected to the next decision's Env.
 	Postponed bool
+	Elected   Elected
 	transfers []transfer // those that Records announce
 	// Orderly is set if replicas leave ISRs because their broker was stopped on purpose.
 	Orderly bool

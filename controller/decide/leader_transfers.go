@@ -1,10 +1,12 @@
 package decide
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/controller/records"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -134,50 +136,64 @@ func (e *Env) transferOf(r *records.PartitionChangeRecord) transfer {
 	return t
 }
 
-// afterTransfers returns d if all its elections may be appended. Otherwise it returns a postponed decision.
+// afterTransfers returns d if all its elections may be appended. Otherwise it returns a postponed decision, which has
+// only the announcements, and the elections whose wait has ended. So one lagging successor pauses no other partition.
 func (e *Env) afterTransfers(d Decision) Decision {
-	var all []transfer
+	postponed := Decision{Postponed: true, Elected: Elected{}}
+	maps.Copy(postponed.Elected, e.Elected)
+	var unannouncedOnes []transfer
 	for _, v := range d.Records {
-		if r, isChange := v.Record.(*records.PartitionChangeRecord); isChange {
-			if t := e.transferOf(r); t.at > 0 || t.state == unannounced {
-				all = append(all, t)
-			}
+		r, isChange := v.Record.(*records.PartitionChangeRecord)
+		if !isChange {
+			continue
+		}
+		switch t := e.transferOf(r); {
+		case t.state == unannounced:
+			unannouncedOnes = append(unannouncedOnes, t)
+			postponed.retryBy(e.Now + extensions.TransferWaitMs)
+		case t.state == leaderAwaited:
+			postponed.retryBy(t.deadline())
+		case t.at > 0:
+			postponed.Records = append(postponed.Records, v)
+			postponed.Elected[t.key()] = true
 		}
 	}
-	var until int64
-	for _, t := range all {
-		switch t.state {
-		case unannounced:
-			until = e.Now + extensions.TransferWaitMs
-		case leaderAwaited:
-			until = max(until, t.deadline())
-		}
-	}
-	if until == 0 {
+	if postponed.RetryAt == 0 {
 		return d
 	}
-	// All announcements must be valid at the end of the wait, or they would expire in turn, indefinitely.
-	outlastsWait := func(t transfer) bool { return t.state != unannounced && t.at+extensions.TransferValidMs > until }
-	postponed := Decision{Postponed: true, RetryAt: until}
-	postponed.announce(slices.DeleteFunc(all, outlastsWait))
+	postponed.announce(unannouncedOnes)
 	return postponed
 }
 
-// stepDown adds the changes by which a stopping broker gives up its partitions, and reports whether it has. Until the
-// broker is ready, it adds only announcements. The broker's next heartbeat repeats the decision.
-func (e *Env) stepDown(d *Decision, id ids.NodeID, decide func(changes *Decision)) bool {
-	if e.Sessions.AwaitsLeader(id, e.Now) && e.Sessions.preparesTransfers(id) { // the changes would be computed for each of many heartbeats
-		if r := &e.Sessions.brokers[id].readiness; r.offset < r.latest.offset || len(r.unready) > 0 {
-			return false
-		}
-	}
+// Elected has the partitions that the earlier decisions on a postponed request have changed.
+type Elected map[partitionKey]bool
+
+// stepDown adds the changes by which a stopping broker gives up its partitions, and reports whether it has added all.
+// The broker's next heartbeat repeats the decision. Meanwhile the broker counts as draining.
+func (e *Env) stepDown(d *Decision, b *image.Broker, decide func(changes *Decision)) bool {
 	var changes Decision
 	decide(&changes)
 	changes = e.afterTransfers(changes)
+	if changes.Postponed && !b.InControlledShutdown {
+		d.announceShutdown(b)
+	}
 	d.Records, d.transfers = append(d.Records, changes.Records...), changes.transfers
 	return !changes.Postponed
 }
 
+// Changes returns the records of a decision without its announcements.
+func (d *Decision) Changes() []records.Versioned {
+	announcements := (len(d.transfers) + transfersPerRecord - 1) / transfersPerRecord
+	return d.Records[:len(d.Records)-announcements]
+}
+
+func (d *Decision) retryBy(at int64) {
+	if d.RetryAt == 0 || at < d.RetryAt {
+		d.RetryAt = at
+	}
+}
+
+// announce adds the last records of a decision.
 func (d *Decision) announce(list []transfer) {
 	d.transfers = list
 	for part := range slices.Chunk(list, transfersPerRecord) {
@@ -189,7 +205,7 @@ func (d *Decision) announce(list []transfer) {
 	}
 }
 
-// plannedElections collects the elections of a periodic task. Unlike those of a request, they do not wait for each other.
+// plannedElections collects the elections of a periodic task.
 type plannedElections struct {
 	env *Env
 	// isOptional is set if an election whose leader is not ready in time is left out.
@@ -212,24 +228,18 @@ func (l *plannedElections) add(c *change, topic ids.TopicID, index int32) bool {
 	hasFailed := t.at > 0 && t.state != leaderReady && t.state != leaderAwaited
 	switch {
 	case l.isOptional && hasFailed && e.Now < t.at+transferRetryMs:
-		l.retryAt(t.at + transferRetryMs)
+		l.d.retryBy(t.at + transferRetryMs)
 		return true
 	case t.state == unannounced:
 		l.unannounced = append(l.unannounced, t)
-		l.retryAt(e.Now + extensions.TransferWaitMs)
+		l.d.retryBy(e.Now + extensions.TransferWaitMs)
 	case t.state == leaderAwaited:
-		l.retryAt(t.deadline())
+		l.d.retryBy(t.deadline())
 	default:
 		l.d.add(r, e.mv().PartitionVersion())
 	}
 	l.count++
 	return l.count < maxElections
-}
-
-func (l *plannedElections) retryAt(at int64) {
-	if l.d.RetryAt == 0 || at < l.d.RetryAt {
-		l.d.RetryAt = at
-	}
 }
 
 // decision also reports whether the task can elect further leaders at once.

@@ -170,3 +170,51 @@ func TestLeaderOfApacheKafkaIsReplacedAtOnce(t *testing.T) {
 	c.task(BalanceLeaders)
 	c.wantLeader("without an announcement", 2)
 }
+
+// createAnother creates a topic whose preferred leader is broker 1, and returns a function that reads its leader.
+func (c *transferCluster) createAnother(name string) func() ids.NodeID {
+	req := kmsg.NewPtrCreateTopicsRequest()
+	req.Topics = append(req.Topics, on(topic(name, -1, -1), []int32{1, 3, 2}))
+	c.run(CreateTopics(c.Env, req))
+	return func() ids.NodeID { return c.Image.Topics.ByName(name).Partition(0).Leader }
+}
+
+func TestShutdownWaitsOnlyWithTheLaggingPartition(t *testing.T) {
+	c := newTransferCluster(t)
+	ready := c.createAnother("ready")
+	c.stops = true
+	c.reports(true)
+	c.reports(false)
+	if created := c.createAnother("new"); ready() != 3 || created() != 3 {
+		t.Errorf("broker %d leads the partition that is ready, and broker %d a new one; want 3", ready(), created())
+	}
+	c.wantLeader("while the successor lags", 1)
+	c.reports(true)
+	c.wantLeader("when the leader is ready", 2)
+}
+
+func TestRequestWaitsOnlyWithTheLaggingPartition(t *testing.T) {
+	c := newTransferCluster(t)
+	ready := c.createAnother("ready")
+	move := kmsg.NewPtrAlterPartitionAssignmentsRequest()
+	move.Topics = []kmsg.AlterPartitionAssignmentsRequestTopic{{Topic: "ready",
+		Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Replicas: []int32{3, 1, 2}}}}}
+	c.run(AlterPartitionReassignments(c.Env, move))
+	req := kmsg.NewPtrElectLeadersRequest()
+	req.Topics = []kmsg.ElectLeadersRequestTopic{{Topic: "t", Partitions: []int32{0}}, {Topic: "ready", Partitions: []int32{0}}}
+	if d := c.run(ElectLeaders(c.Env, req)); len(d.Changes()) > 0 {
+		t.Errorf("the audit log would get %v", d.Changes())
+	}
+	c.reports(false)
+	c.Elected = c.run(ElectLeaders(c.Env, req)).Elected
+	if ready() != 3 {
+		t.Errorf("broker %d leads the partition that is ready", ready())
+	}
+	c.reports(true)
+	for _, result := range c.run(ElectLeaders(c.Env, req)).Reply.(*kmsg.ElectLeadersResponse).Topics {
+		if result.Partitions[0].ErrorCode != 0 {
+			t.Errorf("the response has %+v", result)
+		}
+	}
+	c.wantLeader("when the leader is ready", 2)
+}

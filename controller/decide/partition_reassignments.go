@@ -51,6 +51,9 @@ func (e *Env) reassign(d *Decision, name string, index int32, replicas []int32, 
 	if p == nil {
 		return errorf(kerr.UnknownTopicOrPartition, "Unable to find partition %s:%d.", name, index)
 	}
+	if e.Elected[partitionKey{topic.ID, index}] {
+		return nil
+	}
 	if len(d.Records) >= MaxRecords {
 		return &Error{Code: kerr.UnknownServerError.Code}
 	}

@@ -187,15 +187,18 @@ func (e *Env) newPartition(replicas, isr []ids.NodeID) *image.Partition {
 	return p
 }
 
-// activeReplicas returns the replicas that can join the ISR.
+// activeReplicas returns the replicas that can join the ISR; the first one leads. Draining brokers come last, or their
+// shutdown would have to transfer one new partition after the other.
 func (e *Env) activeReplicas(replicas []ids.NodeID) []ids.NodeID {
-	var out []ids.NodeID
+	var staying, draining []ids.NodeID
 	for _, r := range replicas {
-		if e.active(r) {
-			out = append(out, r)
+		if e.Sessions.drains(r) && e.active(r) {
+			draining = append(draining, r)
+		} else if e.active(r) {
+			staying = append(staying, r)
 		}
 	}
-	return out
+	return append(staying, draining...)
 }
 
 // checkAssignment validates replicas that a client chose. The parameter `factor` is the required

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
+	"github.com/gregorbroker/gregor/controller/active"
 	"github.com/gregorbroker/gregor/controller/decide"
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/controller/records"
@@ -120,7 +121,7 @@ func (c *controller) do(command func(*decide.Env) (decide.Decision, error), repl
 	c.sessions.NoteTransfers(&d, c.next-1, c.s.monotonic())
 	afterCommit := func() { reply(d.Reply, err) }
 	if d.Postponed {
-		afterCommit = func() { c.s.after(c.s.between(5, 50), func() { c.do(command, reply) }) }
+		afterCommit = func() { c.s.after(c.s.between(5, 50), func() { c.do(active.Command(command).After(&d), reply) }) }
 	}
 	c.steps = append(c.steps, step{delta, img, c.cause, afterCommit})
 	term, end := c.term, len(c.steps)
