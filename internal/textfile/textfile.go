@@ -4,6 +4,7 @@ package textfile
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -43,11 +44,14 @@ func ReadFile(path string) ([]byte, error) {
 		return nil, err
 	}
 	text, err := io.ReadAll(NewReader(bytes.NewReader(raw)))
+	if err != nil {
+		return nil, &os.PathError{Op: "read", Path: path, Err: err}
+	}
 	lineEnd := "\r\n"
 	if !bytes.ContainsRune(text, '\n') {
 		lineEnd = "\r"
 	}
-	return bytes.ReplaceAll(text, []byte(lineEnd), []byte("\n")), err
+	return bytes.ReplaceAll(text, []byte(lineEnd), []byte("\n")), nil
 }
 
 // PathOfURL returns the file that the path of a file: URL names. On Windows, it removes the slashes before a drive.
@@ -64,8 +68,27 @@ func IsUTF16(start []byte) bool {
 }
 
 // NewReader returns a reader that removes a byte order mark, and converts the text to UTF-8 if the mark is that of
-// UTF-16. An incomplete character of UTF-16 becomes U+FFFD. Without a mark all bytes pass unchanged. Line endings are
-// kept. The first read waits for three bytes, or for the end of the text.
+// UTF-16. Without a mark all bytes pass unchanged. Line endings are kept. The first read waits for three bytes, or for
+// the end of the text.
 func NewReader(r io.Reader) io.Reader {
-	return transform.NewReader(r, unicode.BOMOverride(transform.Nop))
+	return transform.NewReader(&wholeUnits{in: r}, unicode.BOMOverride(transform.Nop))
+}
+
+var errCutUTF16 = errors.New("the text begins as UTF-16, but has an incomplete character; save it as UTF-8")
+
+// wholeUnits fails at the end of UTF-16 with an odd length. The decoder would silently append U+FFFD to the text.
+type wholeUnits struct {
+	in    io.Reader
+	start []byte // the first two bytes
+	isOdd bool
+}
+
+func (w *wholeUnits) Read(p []byte) (int, error) {
+	n, err := w.in.Read(p)
+	w.start = append(w.start, p[:min(n, 2-len(w.start))]...)
+	w.isOdd = w.isOdd != (n%2 == 1)
+	if err == io.EOF && w.isOdd && IsUTF16(w.start) {
+		return n, errCutUTF16
+	}
+	return n, err
 }

@@ -33,7 +33,6 @@ func TestReadFile(t *testing.T) {
 		{"\xef\xbb", "\xef\xbb"},
 		{"\xff", "\xff"},
 		{utf8Mark + "\xff", "\xff"},
-		{"\xff\xfea\x00b", "a\ufffd"},
 		{"\xff\xfea\x00\x3d\xd8", "a\ufffd"},
 	} {
 		if err := os.WriteFile(path, []byte(c.saved), 0o600); err != nil {
@@ -41,6 +40,15 @@ func TestReadFile(t *testing.T) {
 		}
 		if got, err := ReadFile(path); string(got) != c.want || err != nil {
 			t.Errorf("%q: got %q, %v; want %q", c.saved, got, err, c.want)
+		}
+	}
+}
+
+func TestCutUTF16IsAnError(t *testing.T) {
+	const cut = "\xff\xfea\x00b"
+	for _, r := range []io.Reader{strings.NewReader(cut), iotest.OneByteReader(strings.NewReader(cut)), iotest.DataErrReader(strings.NewReader(cut))} {
+		if got, err := io.ReadAll(NewReader(r)); string(got) != "a" || err != errCutUTF16 {
+			t.Errorf("got %q, %v", got, err)
 		}
 	}
 }

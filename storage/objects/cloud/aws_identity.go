@@ -47,7 +47,7 @@ func OpenAWSIdentity(options map[string]string, host string, getenv func(string)
 		}
 		source := s.find(class)
 		if source.provider == nil && class != "" {
-			set.Fail("awsProfileName names the profile %s, which has no credentials: add them, or remove the option", s.profile.name)
+			set.Fail("awsProfileName names the profile %s, which has no credentials: add them, or remove the option. %s", s.profile.name, awsFileRules)
 		} else if source.provider == nil {
 			set.Fail("there are no credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or name a profile with awsProfileName")
 		}

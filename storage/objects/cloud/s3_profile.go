@@ -14,6 +14,9 @@ import (
 	"github.com/gregorbroker/gregor/storage/objects"
 )
 
+// awsFileRules names the files and sections that the SDK skips without an error.
+const awsFileRules = "The files in ~/.aws count only if they are readable and in UTF-8 without a byte order mark; in config, write [profile NAME]"
+
 // awsProfile has the options of Amazon's tools. A variable precedes the same key of the profile.
 type awsProfile struct {
 	config.SharedConfig

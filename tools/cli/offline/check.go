@@ -222,7 +222,7 @@ func (r *checkReport) end(t check.Totals) error {
 	}
 	switch {
 	case r.damaged > 0:
-		r.print(fmt.Sprintf("%d places are damaged, %d more are repaired by the next start; %s", r.damaged, r.repaired, read))
+		r.print(fmt.Sprintf("%s, %d more are repaired by the next start; %s", human.Count(r.damaged, "place is damaged", "places are damaged"), r.repaired, read))
 	case r.repaired > 0:
 		r.print(fmt.Sprintf("nothing is damaged, %d places are repaired by the next start; %s", r.repaired, read))
 	case r.setAside > 0 || r.warned:
