@@ -41,7 +41,11 @@ const (
 )
 
 // maxPointBytes limits a data point that is decoded. Those of Kafka's clients have a few hundred bytes.
-const maxPointBytes = 8 << 10
+// maxDecodedBytes limits all points of a push, because the library needs 100 ms for a megabyte of tiny attributes.
+const (
+	maxPointBytes   = 8 << 10
+	maxDecodedBytes = 512 << 10
+)
 
 // parse returns the gauges and sums in an OpenTelemetry MetricsData message, but at most `limit`
 // metrics. Other kinds of metrics are left out; Kafka's clients do not send them.
@@ -49,6 +53,7 @@ const maxPointBytes = 8 << 10
 // It decodes one data point at a time. The library has no limit for its memory, and allocates a struct of over
 // 100 bytes for an empty message of two bytes.
 func parse(data []byte, limit int) (out []Series, err error) {
+	bytesLeft := maxDecodedBytes
 	err = eachNested(data, []int{1, 2, 2}, func(metric []byte) error { // ResourceMetrics, ScopeMetrics, Metric
 		name := ""
 		return each(metric, func(field int, b []byte) error {
@@ -57,9 +62,10 @@ func parse(data []byte, limit int) (out []Series, err error) {
 				name = cut(string(b))
 			case 5, 7: // Gauge, Sum
 				return eachNested(b, []int{1}, func(encoded []byte) error {
-					if len(out) == limit || len(encoded) > maxPointBytes {
+					if len(out) == limit || len(encoded) > min(maxPointBytes, bytesLeft) {
 						return nil
 					}
+					bytesLeft -= len(encoded)
 					var point metricspb.NumberDataPoint
 					if proto.Unmarshal(encoded, &point) != nil {
 						return ErrInvalid
