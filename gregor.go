@@ -56,7 +56,7 @@ type Options struct {
 	Now func() time.Time
 
 	// LookupEnv is the environment of the node, for example for Kafka's EnvVarConfigProvider; nil means os.LookupEnv.
-	// AWS profiles and roles, and Azure's identities, come from the environment of the process.
+	// AWS profiles and roles come from the environment of the process.
 	LookupEnv func(name string) (string, bool)
 }
 

@@ -13,7 +13,8 @@ import (
 	"github.com/gregorbroker/gregor/storage/objects"
 )
 
-// azureIdentity selects an identity of Microsoft Entra ID, in the order of Azure's DefaultAzureCredential.
+// azureIdentity selects an identity of Microsoft Entra ID, in the order of Azure's DefaultAzureCredential. That chain
+// itself is unsafe: it silently replaces a broken service principal by the identity of the machine.
 func azureIdentity(s *objects.Settings, c *client, endpoint *url.URL) azcore.TokenCredential {
 	const fix = "set AZURE_STORAGE_KEY, AZURE_STORAGE_SAS_TOKEN or " + objects.SettingPrefix + azureKeyKey
 	if endpoint.Scheme != "https" && !isLoopback(endpoint) {

@@ -13,7 +13,7 @@
 //   - An object in S3 gets a random mark in its metadata, by which an upload recognizes its success after a lost
 //     response.
 //   - Headers that a download does not need are removed, because the SDKs fail if they cannot parse one.
-//   - The default chains of Amazon's and Azure's SDKs read the environment of the process, and use the store's proxy and
+//   - The default chain of Amazon's SDK reads the environment of the process, and uses the store's proxy and
 //     timeout. Incomplete keys, or an AWS profile without credentials, are an error, because the next source would be
 //     another identity. A store on loopback never uses the machine's identity by default.
 //   - If their renewal fails, keys for S3 are used until they expire or the store refuses them.

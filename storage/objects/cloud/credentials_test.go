@@ -170,8 +170,8 @@ func TestAzureIdentities(t *testing.T) {
 		fmt.Fprintf(w, `{"access_token":%q,"token_type":"Bearer","expires_in":3600}`, token)
 	}))
 	defer server.Close()
-	// With IDENTITY_ENDPOINT the SDK does not ask the metadata address, and "prod" excludes the tools of the user.
-	settings := []string{"AZURE_TOKEN_CREDENTIALS=prod", "AZURE_AUTHORITY_HOST=" + server.URL, "AZURE_TENANT_ID=tenant", "AZURE_CLIENT_ID=id"}
+	// With IDENTITY_ENDPOINT the SDK does not ask the metadata address.
+	settings := []string{"AZURE_AUTHORITY_HOST=" + server.URL, "AZURE_TENANT_ID=tenant", "AZURE_CLIENT_ID=id"}
 	for _, c := range []struct{ added, want string }{ // each source precedes all earlier ones
 		{"IDENTITY_ENDPOINT=" + server.URL + " IDENTITY_HEADER=managed", "Bearer id:managed"},
 		{"AZURE_FEDERATED_TOKEN_FILE=" + file(t, "workload"), "Bearer id:workload"},
@@ -181,6 +181,8 @@ func TestAzureIdentities(t *testing.T) {
 		settings = append(settings, strings.Fields(c.added)...)
 		wantAuthorization(t, open(t, options(t, "azure://a/c?endpoint="+server.URL, settings...), server.Certificate()), c.want)
 	}
+	_, err := objects.Open(options(t, "azure://a/c?endpoint="+server.URL, append(settings[:5], "AZURE_CLIENT_CERTIFICATE_PATH=/missing")...))
+	wantError(t, err, "AZURE_CLIENT_CERTIFICATE_PATH") // not the managed identity
 }
 
 func TestProviderClassAndProfileGetNoOtherIdentity(t *testing.T) {
@@ -197,8 +199,17 @@ func TestProviderClassAndProfileGetNoOtherIdentity(t *testing.T) {
 	wantAuthorization(t, open(t, with(class+"ContainerCredentialsProvider")), "Credential=container/")
 	_, err := objects.Open(with(s3Keys + class + "ContainerCredentialsProvider"))
 	wantError(t, err, "credentials that come before it")
-	_, err = objects.Open(with("AWS_PROFILE=none"))
-	wantError(t, err, "has no credentials")
+	const keysIn = "AWS_SHARED_CREDENTIALS_FILE="
+	for settings, want := range map[string]string{
+		"AWS_PROFILE=none":    "has no credentials",
+		"AWS_PROFILE=default": "has no credentials",
+		keysIn + file(t, "[default]\naws_access_key_id=id\naws_secret_access_key="):        "has no credentials",
+		keysIn + file(t, "\ufeff[default]\naws_access_key_id=id\naws_secret_access_key=s"): "byte order mark",
+	} {
+		_, err = objects.Open(with(settings))
+		wantError(t, err, want)
+	}
+	wantAuthorization(t, open(t, with(keysIn+file(t, "[default]\nregion=eu-west-1\n[other]\naws_access_key_id=id"))), "Credential=container/")
 }
 
 func TestCredentialProcessWritesNothingIntoTheLog(t *testing.T) {

@@ -34,7 +34,6 @@ func resetEnvironment() {
 	os.Setenv("AWS_CONFIG_FILE", os.DevNull)
 	os.Setenv("AWS_SHARED_CREDENTIALS_FILE", os.DevNull)
 	os.Setenv("GCE_METADATA_HOST", "127.0.0.1:1")
-	os.Setenv("AZURE_TOKEN_CREDENTIALS", "EnvironmentCredential")
 }
 
 func isOfSDK(variable string) bool {

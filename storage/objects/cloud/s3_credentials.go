@@ -137,8 +137,8 @@ func (s awsSources) ofClass(class string) awsSource {
 	case source.provider != nil:
 	case class != "":
 		s.Fail("%s names %s, but the environment has nothing for it, or has credentials that come before it: set only its variables, or remove the setting", setting, class)
-	case s.namesProfile():
-		s.Fail("AWS_PROFILE names the profile %s, which has no credentials: add them, or unset the variable. %s", s.profile.name, awsFileRules)
+	case s.profile.isChosen:
+		s.Fail("the AWS profile %s has no credentials, or incomplete ones: add them, or select another profile with AWS_PROFILE. %s", s.profile.name, awsFileRules)
 	default:
 		s.Fail("there are no credentials for S3: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or %s and %s. %s",
 			s.Name("aws.access.key.id"), s.Name("aws.secret.access.key"), awsFileRules)

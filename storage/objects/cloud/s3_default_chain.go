@@ -74,21 +74,17 @@ func (s awsSources) fromDefaultChain(class string) awsSource {
 	case first == aws.CredentialSourceEnvVarsSTSWebIDToken:
 		name, selected = "AWS_WEB_IDENTITY_TOKEN_FILE", webIdentityClass
 	}
-	if class != "" && class != selected || class == "" && selected == containerClass && s.namesProfile() {
+	if class != "" && class != selected || class == "" && selected == containerClass && s.profile.isChosen {
 		return awsSource{}
 	}
 	return awsSource{name, aws.CredentialsProviderFunc(func(ctx context.Context) (aws.Credentials, error) { return s.retrieve(ctx, class, steps) })}
 }
 
-// namesProfile reports whether the operator has chosen a profile. The SDK would replace one without credentials by the
-// role of the container or machine.
-func (s awsSources) namesProfile() bool { return s.profile.name != "default" }
-
 // fromInstance is no default for a store on loopback, which is a test's and must not make gregor ask a cloud's metadata service.
 func (s awsSources) fromInstance(loaded aws.Config, class string) awsSource {
 	address := s.Variable("AWS_EC2_METADATA_SERVICE_ENDPOINT")
 	isTest := s.loopback && address == ""
-	isWanted := class == instanceClass || class == "" && !isTest && !s.namesProfile()
+	isWanted := class == instanceClass || class == "" && !isTest && !s.profile.isChosen
 	if !isWanted || s.profile.enabled("AWS_EC2_METADATA_DISABLED", false) {
 		return awsSource{}
 	}

@@ -1,6 +1,7 @@
 package cloud
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"regexp"
@@ -15,13 +16,16 @@ import (
 )
 
 // awsFileRules names the files and sections that the SDK skips without an error.
-const awsFileRules = "The files in ~/.aws count only if they are readable and in UTF-8 without a byte order mark; in config, write [profile NAME]"
+const awsFileRules = "The files in ~/.aws count only if they are readable; in config, write [profile NAME]"
 
 // awsProfile has the options of Amazon's tools. A variable precedes the same key of the profile.
 type awsProfile struct {
 	config.SharedConfig
 	set              *objects.Settings
 	name, configFile string
+	// isChosen is set if the operator has named the profile, or has written a key into it. The SDK would replace such a
+	// profile without credentials by the role of the container or machine.
+	isChosen bool
 }
 
 // readAWSProfile reads the named profile, or else the one that the environment of the process selects.
@@ -31,9 +35,18 @@ func readAWSProfile(set *objects.Settings, name string) awsProfile {
 		set.Fail("a variable of Amazon's tools is invalid (%w): correct or unset it", err)
 	}
 	p := awsProfile{set: set, name: cmp.Or(name, env.SharedConfigProfile, "default"), configFile: cmp.Or(env.SharedConfigFile, config.DefaultSharedConfigFilename())}
+	credentialsFile := cmp.Or(env.SharedCredentialsFile, config.DefaultSharedCredentialsFilename())
+	p.isChosen = name != "" || env.SharedConfigProfile != ""
+	for _, file := range []string{p.configFile, credentialsFile} {
+		text, _ := textfile.ReadBytes(file, textfile.MaxSettingsBytes)         // a service may be denied its home directory
+		if textfile.IsUTF16(text) || bytes.HasPrefix(text, []byte("\ufeff")) { // the SDK would skip keys or an endpoint
+			set.Fail("%s begins with a byte order mark, which Amazon's tools cannot read: save it as UTF-8 without one", file)
+		}
+		p.isChosen = p.isChosen || p.inSection(`[ \t]*aws_access_key_id *= *\w`).Match(text)
+	}
 	p.SharedConfig, err = config.LoadSharedConfigProfile(context.Background(), p.name, func(o *config.LoadSharedConfigOptions) {
 		o.ConfigFiles = []string{p.configFile}
-		o.CredentialsFiles = []string{cmp.Or(env.SharedCredentialsFile, config.DefaultSharedCredentialsFilename())}
+		o.CredentialsFiles = []string{credentialsFile}
 	})
 	if _, isMissing := err.(config.SharedConfigProfileNotExistError); err != nil && !isMissing {
 		set.Fail("the AWS profile %s is malformed (%w): correct it", p.name, err)
@@ -77,9 +90,13 @@ func (p awsProfile) variant() (o s3.EndpointResolverOptions) {
 // s3Option returns a key that is indented below `s3 =`, or "". The SDK does not read these keys.
 func (p awsProfile) s3Option(key string) string {
 	text, _ := textfile.ReadFile(p.configFile) // a service may be denied its home directory
-	section := `(?m)^[ \t]*\[ *(?:profile +)?` + regexp.QuoteMeta(strings.ToValidUTF8(p.name, "")) + ` *\].*\n(?:(?:[^\[\n].*)?\n)*?`
-	if m := regexp.MustCompile(section + `s3 *=.*\n(?:(?:[ \t#;].*)?\n)*?[ \t]+` + key + ` *= *"?(\w+)`).FindSubmatch(text); m != nil {
+	if m := p.inSection(`s3 *=.*\n(?:(?:[ \t#;].*)?\n)*?[ \t]+` + key + ` *= *"?(\w+)`).FindSubmatch(text); m != nil {
 		return string(m[1])
 	}
 	return ""
+}
+
+// inSection matches a pattern at the start of a line in the profile's section.
+func (p awsProfile) inSection(pattern string) *regexp.Regexp {
+	return regexp.MustCompile(`(?m)^[ \t]*\[ *(?:profile +)?` + regexp.QuoteMeta(strings.ToValidUTF8(p.name, "")) + ` *\].*\n(?:(?:[^\[\n].*)?\n)*?` + pattern)
 }

@@ -127,7 +127,7 @@ func (r diskChecks) missingRecords(where location, d *kmsg.DescribeLogDirsRespon
 				"Otherwise stop the broker, run 'gregor check' on that directory, and see 'Damaged files' in docs/reference/recovery.md")
 	}
 	if list := byFinal[false]; list != nil {
-		r.addAt(RecordsMissing, where, fmt.Sprintf("segment files in %s were removed or shortened, so it is missing %s", d.Dir, name(list)),
+		r.addAt(RecordsMissing, where, fmt.Sprintf("segment files in %s were removed or shortened, so these are missing: %s", d.Dir, name(list)),
 			"The broker copies them from an online replica that has them. "+
 				"If that fails, stop the broker, run 'gregor check' on that directory, and see 'Missing files' in docs/reference/recovery.md")
 	}
