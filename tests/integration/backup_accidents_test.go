@@ -25,7 +25,7 @@ func TestRestoreUntilAsksAboutARecreatedTopic(t *testing.T) {
 		c.write(c.NewClient(), "new")
 		c.run("backup --execute", 0, ``)
 		for _, what := range []string{"t --replace", "t --as u", ""} {
-			c.run("restore --execute --until "+good+" "+what, 1, `^directory.*created again.*--run 1 instead of --until.*add --run 2`)
+			c.run("restore --execute --until "+good+" "+what, 1, `^folder.*created again.*--run 1 instead of --until.*add --run 2`)
 		}
 		c.want("t", "0 0:replayed 1:new 2")
 		c.run("restore t --as u --execute --run 2 --until "+good, 1, `restored.*created again`)

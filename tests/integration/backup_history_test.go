@@ -325,7 +325,7 @@ func TestBackupCarriesForwardTheOffsetsThatItCannotRead(t *testing.T) {
 		c.run("backup --execute --wait 1s --no-secrets", 1, `is missing the present offsets`)
 		later()
 		c.run("backup prune --keep 0s --execute", 0, `Run 1-\S+ is kept: it is the last complete one`)
-		c.run("backup status -o prometheus", 0, `gregor_backup_incomplete_runs\{place="directory [^"]+"\} 1\n`)
+		c.run("backup status -o prometheus", 0, `gregor_backup_incomplete_runs\{place="folder [^"]+"\} 1\n`)
 		c.run("backup status --max-age 1s", 1, `what the later runs are missing`)
 		fresh := startBackedUp(t, c.folder, rig.Options{})
 		fresh.run("restore --execute", 1, `restored.*This is run 2-`)

@@ -106,7 +106,7 @@ func TestDeadLettersWaitForTheirTopic(t *testing.T) {
 		r.finished(301)
 		rig.Until(r.b.T, "the partition is unloaded", func() bool {
 			_, stats := r.describe()
-			return len(stats) == 0
+			return len(stats) == 1 && stats[0].OnlyCounters
 		})
 		r.awaitLetterCounts(1, 0, 0)
 	})

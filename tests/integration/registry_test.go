@@ -301,7 +301,7 @@ no JSON
 `; ours != want {
 			t.Errorf("the new records are\n%s", ours)
 		}
-		c.Until("the topic is protected", func() bool { return c.Logs.FilterFieldKey("gregor.deletion.protection").Len() > 0 })
+		c.Until("the topic is protected", func() bool { return strings.Contains(c.LogText(), "key=gregor.deletion.protection") })
 		if _, err := c.Admin.DeleteTopic(c.Ctx, ids.SchemasTopic); !errors.Is(err, kerr.PolicyViolation) {
 			t.Errorf("deletion: %v", err)
 		}

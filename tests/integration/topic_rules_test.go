@@ -131,9 +131,9 @@ func TestTopicRulesForChanges(t *testing.T) {
 func TestTopicRulesThatAreInvalid(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
 		r := rig.Start(t, rig.Options{Nodes: 1})
-		for rule, want := range map[string]string{"name.pattern=a)|(b": "RE2", "min.replica=2": "no topic rule", "min.replicas=0": "at least 1",
-			"settings=retention=1": "no setting", "settings=retention.ms": "missing", "settings=retention.ms=..": "missing", "settings=retention.ms=-1..5": "empty",
-			"settings=retention.ms=x..": "Not a number", "settings=cleanup.policy=compact..delete": "no number", "settings=compression.type=zip": "one of"} {
+		for rule, want := range map[string]string{"name.pattern=a)|(b": "RE2", "min.replica=2": "not a topic rule", "min.replicas=0": "at least 1",
+			"settings=retention=1": "not a setting", "settings=retention.ms": "missing", "settings=retention.ms=..": "missing", "settings=retention.ms=-1..5": "empty",
+			"settings=retention.ms=x..": "Not a number", "settings=cleanup.policy=compact..delete": "not a number", "settings=compression.type=zip": "one of"} {
 			if err := setTopicRules(r, rule); err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("%s: got %v, want %q", rule, err, want)
 			}
