@@ -36,7 +36,7 @@ var (
 
 // describeSaved returns what a backup must have. Retention is left out, because a restore adjusts it by the system's date.
 func (c *client) describeSaved(logins string) (lines []string) {
-	d := &description{client: c}
+	d := &description{client: c, asSaved: true}
 	d.topics()
 	d.groups()
 	d.settings()

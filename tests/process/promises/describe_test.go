@@ -8,6 +8,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/protocol/extensions"
+	"github.com/gregorbroker/gregor/tools/admin/share"
 )
 
 // description collects what a broker answers about its stored data, one line for each item. It leaves out
@@ -15,6 +18,8 @@ import (
 type description struct {
 	*client
 	lines []string
+	// asSaved describes the first unfinished job of a queue, which a backup saves. The stored start may be before it.
+	asSaved bool
 }
 
 func (d *description) add(format string, args ...any) {
@@ -206,6 +211,9 @@ func (d *description) shareGroup(group string) {
 		}
 	}
 	offsets := &kmsg.DescribeShareGroupOffsetsRequest{Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: group}}}
+	if d.asSaved {
+		offsets = share.OutlookRequest(group)
+	}
 	resp := ask(d.client, offsets, func(r *kmsg.DescribeShareGroupOffsetsResponse) int16 {
 		if g := r.Groups[0]; len(g.Topics) > 0 {
 			return g.Topics[0].Partitions[0].ErrorCode
@@ -213,7 +221,11 @@ func (d *description) shareGroup(group string) {
 		return r.Groups[0].ErrorCode
 	})
 	for _, t := range resp.Groups[0].Topics {
-		d.add("share %s %s start=%d lag=%d", group, t.Topic, t.Partitions[0].StartOffset, t.Partitions[0].Lag)
+		p := t.Partitions[0]
+		if outlook, isKnown := extensions.OutlookTag.Get(&p.UnknownTags); isKnown && p.StartOffset >= 0 {
+			p.StartOffset = max(p.StartOffset, int64(outlook.First))
+		}
+		d.add("share %s %s start=%d lag=%d", group, t.Topic, p.StartOffset, p.Lag)
 	}
 }
 

@@ -197,7 +197,7 @@ func TestRunProtocolAdvancesTheClockOfASecuredCluster(t *testing.T) {
 func TestRunProtocolGoesOnAfterMistakes(t *testing.T) {
 	s := startServed(t, "--topic orders:2")
 	for request, cause := range map[string]string{
-		`kill 1`:                    "no JSON object",
+		`kill 1`:                    "not a JSON object",
 		`{"op":"explode"}`:          "there is no op",
 		`{"op":"kill"}`:             "needs the field",
 		`{"op":"kill","node":"1"}`:  "wrong type",
