@@ -107,7 +107,7 @@ func TestRestoreRefusesAStoreThatTheBrokersDoNotUse(t *testing.T) {
 	c := startWithLetters(t)
 	duplicate, link := t.TempDir(), filepath.Join(t.TempDir(), "mount")
 	c.Must(os.CopyFS(duplicate, os.DirFS(c.store)))
-	c.run("restore --execute --take-over --store file://"+duplicate).want(1, `failed`, `broker 1 uses directory \S+, and not directory .*--same-store`)
+	c.run("restore --execute --take-over --store file://"+duplicate).want(1, `failed`, `broker 1 uses folder \S+, and not folder .*--same-store`)
 	c.run("topic describe orders").want(1, ``, `UNKNOWN_TOPIC`)
 	c.Must(os.Symlink(c.store, link))
 	c.run("restore --execute --same-store --store file://"+link).want(0, `restored`, `Only the sizes.*--deep`)

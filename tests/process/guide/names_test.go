@@ -103,7 +103,7 @@ var (
 		transaction.timeout.ms kraft.version metadata.version broker.groups cluster.id max.poll.records fetch.min.bytes share.acquire.mode
 		share.acknowledgement.mode transaction.version dlq.mails.redriven values.yaml image.name external.host metrics.secret mirror.source max.request.size
 		application.id application.server num.standby.replicas session.timeout.ms heartbeat.interval.ms client.tag.zone replication.factor
-		state.dir streams.version directory.id partition.metadata transactional.id group.id partition.assignment.strategy
+		memory.max memory.high state.dir streams.version directory.id partition.metadata transactional.id group.id partition.assignment.strategy
 		schema.registry.url basic.auth.user.info basic.auth.credentials.source bearer.auth.token java.security
 		auto.offset.reset group.instance.id message.timeout.ms enable.gapless.guarantee socket.timeout.ms
 		metadata.broker.list sasl.mechanisms sasl.username sasl.password sasl.oauthbearer.method https.ca.location sasl.kerberos.keytab
