@@ -12,7 +12,7 @@
 //     compared with the snapshots and transaction indexes (replay.go).
 //
 // A Finding names the file and the byte. It is repairable if the next start repairs it without losing
-// a flushed record: a torn tail, a missing or incomplete index, or a checkpoint entry of a deleted
+// a flushed record: a torn tail, a missing or incomplete index, entries for unflushed records, or a checkpoint entry of a deleted
 // topic.
 //
 // A check needs little memory: it never keeps more than one batch, the indexes of one segment and the

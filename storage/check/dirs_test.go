@@ -106,6 +106,22 @@ func TestKillDuringATruncationDamagesNothing(t *testing.T) {
 	}
 }
 
+// A power cut may tear any segment after the recovery point, not only the last one.
+func TestOnlyFlushedSegmentsCanBeDamaged(t *testing.T) {
+	for recoveryPoint, wantDamage := range map[string]bool{"0": false, "60": true} {
+		d := ours(t)
+		d.must(d.Remove("/d/.kafka_cleanshutdown"))
+		d.write("/d/recovery-point-offset-checkpoint", []byte("0\n1\nt 0 "+recoveryPoint+"\n"))
+		d.write("/d/replication-offset-checkpoint", []byte("0\n0\n"))
+		d.flip("/d/t-0/00000000000000000000.log", 1000)
+		list := d.found("/d")
+		isDamage := func(f Finding) bool { return !f.Repairable && strings.HasSuffix(f.Path, ".log") }
+		if len(list) == 0 || slices.ContainsFunc(list, isDamage) != wantDamage {
+			t.Errorf("with the recovery point %s: %v", recoveryPoint, list)
+		}
+	}
+}
+
 func TestInUse(t *testing.T) {
 	d := kafkas(t)
 	lock, err := d.Lock("/d/" + logdir.LockFile)

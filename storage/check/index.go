@@ -66,7 +66,7 @@ func (c *cursor) fault(pos int, noticed bool, format string, args ...any) {
 	}
 	c.bad = true
 	problem := fmt.Sprintf(format, args...)
-	if noticed {
+	if noticed || c.inTail() {
 		c.repairable(c.name, int64(pos), "%s", problem)
 	} else {
 		c.find(c.name, int64(pos), "%s; remove the file while no server runs: it is rebuilt from the log", problem)

@@ -1,6 +1,7 @@
 package check
 
 import (
+	"fmt"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -34,6 +35,9 @@ type partition struct {
 	holes bool // offsets are missing, probably because of compaction
 	thin  bool // offsets are missing within a segment, which only compaction causes
 	gaps  []gap
+	// isOpen is set while the check reads the last segment, or one that was not wholly flushed.
+	isOpen bool
+	isTorn bool // the next start ends the log in this segment
 
 	// For the metadata log: the epoch of its election state, and the end of its newest
 	// complete snapshot.
@@ -66,8 +70,13 @@ func (c *checker) partition(dir string, tp ids.TopicPartition, facts checkpointE
 	p.topicID()
 	p.replay = newReplay(p)
 	for i, base := range p.bases {
-		if err := p.segment(base, i+1 == len(p.bases)); err != nil {
+		last := i+1 == len(p.bases)
+		p.isOpen = last || !p.flushed(p.bases[i+1]-1)
+		if err := p.segment(base, last); err != nil {
 			return err
+		}
+		if p.isTorn {
+			break
 		}
 	}
 	p.replay.finish()
@@ -148,7 +157,10 @@ func (p *partition) topicID() {
 		return // the file is missing in logs without records, and in logs from before Kafka 2.8
 	}
 	id, err := partlog.ParseMetadata(b)
-	if err != nil {
+	if err != nil && p.facts.known && !p.flushed(max(p.facts.start, 0)) { // the first flush syncs the file
+		p.repairable(name, 0, "%v", err)
+		return
+	} else if err != nil {
 		p.find(name, 0, "%v", err)
 		return
 	}
@@ -204,7 +216,11 @@ func (p *partition) missing() {
 	}
 	for _, g := range p.gaps {
 		explainsGap := func(m defects.Defect) bool { return m.To == g.upTo && (m.Certain || p.flushed(m.To-1)) }
-		if (p.raft || !p.thin) && !slices.ContainsFunc(listed, explainsGap) {
+		switch {
+		case p.thin && !p.raft, slices.ContainsFunc(listed, explainsGap):
+		case p.facts.known && !p.raft && !p.flushed(g.from):
+			p.repairable(g.file, 0, "offsets %d to %d in front of it were not flushed, and are missing", g.from, g.upTo-1)
+		default:
 			p.find(g.file, 0, "offsets %d to %d in front of it are missing: is there a segment gone?", g.from, g.upTo-1)
 		}
 	}
@@ -214,6 +230,15 @@ func (p *partition) missing() {
 // damage flushed records.
 func (p *partition) flushed(off ids.Offset) bool {
 	return p.facts.closed || p.facts.known && off < p.facts.recovery
+}
+
+// inTail reports whether the check has reached the records that the next start reads again. That start rebuilds their
+// index entries and snapshots, and ends the log at the first incomplete batch.
+func (p *partition) inTail() bool { return p.isOpen && p.facts.known && !p.flushed(p.next) }
+
+// mismatch reports a file that disagrees with the batches.
+func (p *partition) mismatch(path string, pos int64, format string, args ...any) {
+	p.report(Finding{Path: path, Pos: pos, Problem: fmt.Sprintf(format, args...), Repairable: p.inTail()})
 }
 
 // ends checks the offsets in the checkpoints. They must not be larger than the end offset of the log.
@@ -234,7 +259,7 @@ func (p *partition) ends() {
 		}
 	}
 	if e, ok := p.latestEpoch(); ok && e.Start > p.next {
-		p.find(p.dir+"/"+epochs.FileName, -1, "epoch %d begins at offset %d, but the log ends at %d", e.Epoch, e.Start, p.next)
+		p.mismatch(p.dir+"/"+epochs.FileName, -1, "epoch %d begins at offset %d, but the log ends at %d", e.Epoch, e.Start, p.next)
 	}
 }
 

@@ -80,7 +80,7 @@ func (r *replay) segment(base ids.Offset) {
 	r.txns, err = segment.ParseAbortedTxns(r.txnName, b)
 	var bad *segment.CorruptError
 	if errors.As(err, &bad) {
-		r.find(r.txnName, bad.Pos, "%s", bad.Reason)
+		r.mismatch(r.txnName, bad.Pos, "%s", bad.Reason)
 	}
 }
 
@@ -96,7 +96,7 @@ func (r *replay) endSegment() {
 func (r *replay) reportMissingMarkers(off ids.Offset) {
 	for len(r.txns) > 0 && r.txns[0].Last < off {
 		a := r.txns[0]
-		r.find(r.txnName, r.txnAt, "producer %d's transaction aborted at offset %d: there is no such marker", a.ProducerID, a.Last)
+		r.mismatch(r.txnName, r.txnAt, "producer %d's transaction aborted at offset %d: there is no such marker", a.ProducerID, a.Last)
 		r.drop()
 	}
 }
@@ -155,7 +155,7 @@ func producerBatch(h *segment.Header, v batch.View) producers.Batch {
 func (r *replay) aborted(h *segment.Header, pos int64, done producers.CompletedTxn, ended bool) {
 	strict := r.exact && !r.holes
 	if len(r.txns) == 0 || r.txns[0].Last != h.Base || r.txns[0].ProducerID != h.ProducerID {
-		if ended && (strict || r.exact) {
+		if ended && r.exact && h.Base >= r.facts.start { // deleted records need no entry
 			report := r.repairable
 			if r.flushed(h.Base) {
 				report = r.find
@@ -169,11 +169,11 @@ func (r *replay) aborted(h *segment.Header, pos int64, done producers.CompletedT
 	want := segment.AbortedTxn{ProducerID: done.ProducerID, First: done.First, Last: done.Last, LastStable: done.LastStable}
 	switch {
 	case strict && !ended:
-		r.find(r.txnName, at, "producer %d has no transaction open that offset %d could abort", h.ProducerID, h.Base)
+		r.mismatch(r.txnName, at, "producer %d has no transaction open that offset %d could abort", h.ProducerID, h.Base)
 	case strict && !got.Matches(want):
-		r.find(r.txnName, at, "%s, the batches say %s", describe(got), describe(want))
+		r.mismatch(r.txnName, at, "%s, the batches say %s", describe(got), describe(want))
 	case ended && got.First > want.First:
-		r.find(r.txnName, at, "the transaction begins at offset %d, but there is an older batch of it at %d", got.First, want.First)
+		r.mismatch(r.txnName, at, "the transaction begins at offset %d, but there is an older batch of it at %d", got.First, want.First)
 	}
 }
 
@@ -210,13 +210,13 @@ func (r *replay) compare(off ids.Offset) {
 	for n, g := range got {
 		there[g.ProducerID] = true
 		if problem := r.differs(g, want); problem != "" {
-			r.find(r.name(off), int64(producers.SnapshotHeaderSize+n*producers.SnapshotEntrySize), "producer %d: %s", g.ProducerID, problem)
+			r.mismatch(r.name(off), int64(producers.SnapshotHeaderSize+n*producers.SnapshotEntrySize), "producer %d: %s", g.ProducerID, problem)
 			return
 		}
 	}
 	for _, w := range r.state.All() {
 		if w.TxnFirst != ids.NoOffset && !there[w.ProducerID] {
-			r.find(r.name(off), producers.SnapshotHeaderSize, "producer %d has a transaction open since offset %d, but no entry", w.ProducerID, w.TxnFirst)
+			r.mismatch(r.name(off), producers.SnapshotHeaderSize, "producer %d has a transaction open since offset %d, but no entry", w.ProducerID, w.TxnFirst)
 			return
 		}
 	}

@@ -93,7 +93,7 @@ func (w *walk) batches(size int64) int64 {
 
 // bad reports an invalid batch and returns the position of the next batch. It returns 0 if the rest of
 // the segment must not be read: the next position is unknown, or the segment ends with empty space or
-// a torn tail. At the end of the last segment, unflushed bytes may be invalid after a crash.
+// a torn tail. Unflushed bytes may be invalid after a crash.
 func (w *walk) bad(pos, size int64, err error) (next int64) {
 	reason := err.Error()
 	if c := new(segment.CorruptError); errors.As(err, &c) {
@@ -105,7 +105,8 @@ func (w *walk) bad(pos, size int64, err error) (next int64) {
 			w.repairable(w.f.Name(), pos, "%d bytes of reserved space after a clean stop", size-pos)
 		}
 		return 0
-	case w.last && w.facts.known && !w.flushed(w.next):
+	case w.inTail():
+		w.isTorn = true
 		w.repairable(w.f.Name(), pos, "%s: a torn tail of %d bytes", reason, size-pos)
 		return 0
 	}
@@ -212,7 +213,7 @@ func (w *walk) epochOf(h *segment.Header, pos int64) {
 	}
 	for _, off := range []ids.Offset{h.Base, h.Last} {
 		e, ok := w.partition.epochs.ForOffset(off)
-		if ok && e == h.Epoch || !ok && off < w.partition.facts.start { // the epochs of deleted records are removed
+		if ok && e == h.Epoch || off < w.partition.facts.start { // the epochs of deleted records are not maintained
 			continue
 		}
 		w.told = h.Epoch

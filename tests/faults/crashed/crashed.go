@@ -22,9 +22,9 @@ func Check(fsys vfs.FS, dir string) error {
 	return errors.Join(append(found, err)...)
 }
 
-// reportsUnflushedRecords is true if a checkpoint shows that the log was longer, which a power cut explains. The
-// checkpoint of recovery points names only flushed records.
+// reportsUnflushedRecords is true if a checkpoint or the list of segments shows that the log was longer, which a power
+// cut explains. The checkpoint of recovery points names only flushed records.
 func reportsUnflushedRecords(f check.Finding) bool {
-	return strings.HasSuffix(f.Problem, "records are missing") &&
+	return strings.HasPrefix(f.Problem, "the segments from offset") || strings.HasSuffix(f.Problem, "records are missing") &&
 		(strings.HasSuffix(f.Path, logdir.StartFile) || strings.HasSuffix(f.Path, logdir.ReplicationFile))
 }
