@@ -36,7 +36,7 @@ func filesRemoved(p *examined) {
 	p.must(os.Remove(filepath.Join(logs, "t-0", "00000000000000000001.log")))
 	p.must(os.RemoveAll(filepath.Join(logs, "u-0")))
 	p.must(p.c.Restart(1))
-	p.has("it is missing offsets 1 to 1 of t-0", RecordsMissing)
+	p.has("these are missing: offsets 1 to 1 of t-0", RecordsMissing)
 	p.has("continued without offsets 0 to 0 of u-0", RecordsMissing)
 }
 

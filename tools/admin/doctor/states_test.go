@@ -625,7 +625,7 @@ func storesDiffer(p *examined) {
 		Properties: map[string]string{"gregor.remote.storage.url": store, "remote.log.manager.task.interval.ms": "100", "log.retention.check.interval.ms": "100",
 			"log.initial.task.delay.ms": "0", "rlmm.config.remote.log.metadata.topic.num.partitions": "1"},
 		Topics: []gregortest.Topic{{Name: "t", Replicas: 1, Configs: map[string]string{"remote.storage.enable": "true", "internal.segment.bytes": "1024", "local.retention.bytes": "1"}}}})
-	p.has(`on broker 1; directory .* with the prefix other/ on broker 2`, StoresDiffer)
+	p.has(`on broker 1; folder .* with the prefix other/ on broker 2`, StoresDiffer)
 
 	cl := p.client(kgo.ProducerBatchCompression(kgo.NoCompression()))
 	for range 3 {
