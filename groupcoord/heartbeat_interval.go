@@ -2,9 +2,9 @@ package groupcoord
 
 import "github.com/gregorbroker/gregor/groupcoord/modern"
 
-// A member learns of a rebalance with its next heartbeat, so the members of stable groups get a short interval. No
-// heartbeat is held instead: the coordinator knows neither a client's request timeout, nor which requests would wait
-// behind the heartbeat.
+// A member learns of a rebalance with its next heartbeat, so the members of stable groups get a short interval. The
+// coordinator answers every heartbeat at once, because it knows neither a client's request timeout, nor which requests
+// would wait behind the heartbeat.
 
 // idleInterval is the heartbeat interval in a stable group, in ms. It leaves 200 ms of a second for the assignment and
 // the new owner's heartbeat. An idle consumer fetches more often than that.

@@ -195,8 +195,11 @@ func (g *Group) skipsEpoch(m *Member, now int64) bool {
 	sameTopic := func(has OwnedTopic, target assignor.TopicPartitions) bool {
 		return has.Topic == target.Topic && slices.Equal(has.Partitions, target.Partitions)
 	}
-	return g.IsVeryLarge() && (g.Epoch > g.AssignmentEpoch || g.awaitsTurn(m, now)) && m.Status == MemberStable &&
-		slices.EqualFunc(m.Assigned, g.targets[m.ID].assignment, sameTopic)
+	if !g.IsVeryLarge() || m.Status != MemberStable {
+		return false
+	}
+	mayWait := g.Epoch > g.AssignmentEpoch || g.awaitsTurn(m, now)
+	return mayWait && slices.EqualFunc(m.Assigned, g.targets[m.ID].assignment, sameTopic)
 }
 
 // awaitsTurn spreads the records with a new epoch over the group's own heartbeat interval. All at once, they would delay

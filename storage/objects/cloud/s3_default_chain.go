@@ -74,7 +74,9 @@ func (s awsSources) fromDefaultChain(class string) awsSource {
 	case first == aws.CredentialSourceEnvVarsSTSWebIDToken:
 		name, selected = "AWS_WEB_IDENTITY_TOKEN_FILE", webIdentityClass
 	}
-	if class != "" && class != selected || class == "" && selected == containerClass && s.profile.isChosen {
+	isOtherClass := class != "" && class != selected
+	replacesProfile := class == "" && selected == containerClass && s.profile.isChosen
+	if isOtherClass || replacesProfile {
 		return awsSource{}
 	}
 	return awsSource{name, aws.CredentialsProviderFunc(func(ctx context.Context) (aws.Credentials, error) { return s.retrieve(ctx, class, steps) })}
@@ -138,7 +140,8 @@ func requireKeys(stack *middleware.Stack) error {
 			out, metadata, err := next.HandleInitialize(ctx, in)
 			role, _ := out.Result.(*sts.AssumeRoleOutput)
 			web, _ := out.Result.(*sts.AssumeRoleWithWebIdentityOutput)
-			if err == nil && (role != nil && role.Credentials == nil || web != nil && web.Credentials == nil) {
+			hasNoKeys := role != nil && role.Credentials == nil || web != nil && web.Credentials == nil
+			if err == nil && hasNoKeys {
 				err = errors.New("the response has no credentials: check AWS_ENDPOINT_URL_STS")
 			}
 			return out, metadata, err
