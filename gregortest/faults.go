@@ -16,8 +16,8 @@ func (c *Cluster) Kill(ids ...int) error { return c.c.Kill(ids) }
 // PowerOff is like Kill, but the nodes also lose all data that they have not synced. Nodes that are down lose it too.
 // PowerOff needs the option InMemory.
 //
-// Like Kafka, a broker syncs records only later, and relies on replication. So if all replicas of a partition lose
-// power, acknowledged records may be lost, unless the topic has flush.messages=1.
+// Without Dir, a cluster has gregor.fsync.enable=false. So if all replicas of a partition lose power, acknowledged
+// records may be lost. Set that property to true for the behaviour of a production cluster.
 func (c *Cluster) PowerOff(ids ...int) error { return c.c.PowerOff(ids) }
 
 // Clients stands for all clients in [Cluster.Cut].

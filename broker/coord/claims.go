@@ -1,10 +1,10 @@
 package coord
 
 import (
+	"strings"
 	"sync/atomic"
 	"time"
 
-	"github.com/gregorbroker/gregor/broker/replica"
 	"github.com/gregorbroker/gregor/broker/replica/authority"
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/groupcoord"
@@ -126,5 +126,10 @@ func (c *Claims) Receive(r claims.Request, done func(claims.Reply)) {
 
 // transactional reports whether a group has gregor.share.transactions.enable.
 func (b Broker) transactional(group string) bool {
-	return replica.AllowsClaims(b.Image().Configs.Of(image.Resource{Type: image.GroupResource, Name: group}))
+	return allowsClaims(b.Image().Configs.Of(image.Resource{Type: image.GroupResource, Name: group}))
+}
+
+// allowsClaims reports whether the settings of a share group allow acknowledgements in transactions.
+func allowsClaims(group map[string]string) bool {
+	return strings.EqualFold(strings.TrimSpace(group[prop.GregorShareTransactionsEnable.Name()]), "true")
 }

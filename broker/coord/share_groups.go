@@ -72,7 +72,7 @@ func (g shareGroups) settings(group string) sharegroup.Settings {
 		},
 		ReadCommitted: own[prop.ShareIsolationLevel.Name()] == "read_committed",
 	}
-	s.Transactions = replica.AllowsClaims(own)
+	s.Transactions = allowsClaims(own)
 	s.MayHaveClaims = own[prop.GregorShareTransactionsEnable.Name()] != "" || g.Image().Configs.Of(image.FormerClaimers)[group] != ""
 	s.Order = shareOrders[strings.TrimSpace(own[prop.GregorShareOrder.Name()])]
 	s.Dispatch = own[prop.GregorShareOrder.Name()] != ""

@@ -49,7 +49,7 @@ func (p *Partition) Append(batches []byte, o AppendOptions, done func(AppendResu
 	case result.Err != nil:
 	case awaitsFollowers && result.LastOffset >= p.core.highWatermark:
 		p.unacked, done = append(p.unacked, unacked{o.Origin, held, result.LastOffset, result, done}), nil
-	case o.Acks == 1 && result.LastOffset >= p.core.storedEnd():
+	case o.Acks == 1 && result.LastOffset >= p.core.flushedEnd():
 		p.unflushed, done = append(p.unflushed, unacked{o.Origin, false, result.LastOffset, result, done}), nil
 	}
 	p.mu.Unlock()
@@ -175,7 +175,7 @@ func (p *Partition) appendLocked(log *partlog.Log, batches []byte, o AppendOptio
 		p.tierChanged()
 	}
 	if result.Duplicate {
-		p.startFlushLocked() // the first copy may have had acks=all
+		p.startFlushLocked(log) // the first copy may have had acks=all
 	} else {
 		p.checkFlushLocked(log)
 		p.core.onAppend(result.LastOffset+1, result.Bytes, &x)
@@ -305,7 +305,7 @@ func (o completedAppends) complete() {
 // directory is lost, and it depends on the next leader whether the records are kept.
 func (p *Partition) takeCompletedLocked(err error) completedAppends {
 	committed := p.unacked.takeBefore(p.core.highWatermark, err, &p.core.role)
-	return append(committed, p.unflushed.takeBefore(p.core.storedEnd(), err, &p.core.role)...)
+	return append(committed, p.unflushed.takeBefore(p.core.flushedEnd(), err, &p.core.role)...)
 }
 
 // pendingAppends wait for their answers, in the order of their offsets.

@@ -51,11 +51,6 @@ func (m *Manager) Apply(d *image.Delta, img *image.Image) {
 		m.opts.Logs.Retired.Waiting.MetadataChanged()
 	}
 	if c := d.Configs(); c != nil {
-		if slices.ContainsFunc(c.Changed, affectsCoordinatorFlushes) {
-			for _, name := range coordinatorTopics {
-				m.updateTopicConfig(name)
-			}
-		}
 		for _, change := range c.Changed {
 			if change.Resource.Type == image.TopicResource {
 				m.updateTopicConfig(change.Resource.Name)

@@ -40,6 +40,18 @@ func (d *topicDefaults) config(overrides map[string]string) *TopicConfig {
 	return typedConfig(d.values.Overlay(overrides))
 }
 
+// topicConfig resolves the configuration of a topic.
+func (m *Manager) topicConfig(name string) *TopicConfig {
+	return m.defaults.Load().config(m.Image().Configs.Topic(name))
+}
+
+// flushKind says for what a follower waits. Each kind has its own fetchers, so that it does not delay the others.
+type flushKind struct{ byCount, syncs bool }
+
+func (c *TopicConfig) flushKind() flushKind {
+	return flushKind{c.Log.FlushMessages < math.MaxInt64, c.Log.Sync}
+}
+
 func typedConfig(v *configs.Values) *TopicConfig {
 	c := &partlog.Config{
 		SegmentBytes:         v.Int(prop.SegmentBytes),
@@ -51,6 +63,7 @@ func typedConfig(v *configs.Values) *TopicConfig {
 		MaxRecordBytes:       v.Int(prop.MaxDecompressedMessageBytes),
 		FlushMessages:        v.Long(prop.FlushMessages),
 		FlushMs:              v.Long(prop.FlushMs),
+		Sync:                 v.Bool(prop.GregorFsyncEnable),
 		RetentionBytes:       v.Long(prop.RetentionBytes),
 		RetentionMs:          v.Long(prop.RetentionMs),
 		FileDeleteDelayMs:    v.Long(prop.FileDeleteDelayMs),
@@ -65,7 +78,6 @@ func typedConfig(v *configs.Values) *TopicConfig {
 		TimestampBeforeMaxMs: v.Long(prop.MessageTimestampBeforeMaxMs),
 		TimestampAfterMaxMs:  v.Long(prop.MessageTimestampAfterMaxMs),
 	}
-	c.FlushTransactions = c.FlushMessages < math.MaxInt64 || c.FlushMs < math.MaxInt64
 	c.Tiered = v.Bool(prop.RemoteStorageEnable)
 	c.LocalRetentionBytes, c.LocalRetentionMs = localLimit(v.Long(prop.LocalRetentionBytes), c.RetentionBytes), localLimit(v.Long(prop.LocalRetentionMs), c.RetentionMs)
 	if v.IsSet(prop.InternalSegmentBytes) {

@@ -37,6 +37,7 @@ var effects = map[string]effect{
 	"file.delete.delay.ms":                {value: "12", show: func(c *partlog.Config) any { return c.FileDeleteDelayMs }, want: int64(12)},
 	"flush.messages":                      {value: "13", show: func(c *partlog.Config) any { return c.FlushMessages }, want: int64(13)},
 	"flush.ms":                            {value: "14", show: func(c *partlog.Config) any { return c.FlushMs }, want: int64(14)},
+	"gregor.fsync.enable":                 {value: "false", show: func(c *partlog.Config) any { return c.Sync }, want: false},
 	"index.interval.bytes":                {value: "15", show: func(c *partlog.Config) any { return c.IndexIntervalBytes }, want: int32(15)},
 	"internal.segment.bytes":              {value: "1600", show: func(c *partlog.Config) any { return c.SegmentBytes }, want: int32(1600)},
 	"max.compaction.lag.ms":               {value: "17", show: func(c *partlog.Config) any { return c.MaxCompactionLagMs }, want: int64(17)},

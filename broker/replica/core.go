@@ -37,10 +37,10 @@ type core struct {
 	logOpened bool
 	// logEnd is the end of the local log. The high watermark is never higher than logEnd.
 	logEnd, highWatermark ids.Offset
-	// flushDue is true while the leader's log waits for a flush that flush.messages asks for. Only the records before
-	// `durable` may then be acknowledged.
-	flushDue bool
-	durable  ids.Offset
+	// syncDue is true while the leader's log waits for its disk. Only the records before `durable` may then be committed.
+	// flushDue is true as well if flush.messages is the cause, which also holds back acks=1.
+	syncDue, flushDue bool
+	durable           ids.Offset
 	// checkpointed is the high watermark of the previous process, as far as the log still has its records. After a
 	// crash, only a leader uses it, because the leader's log decides what is committed.
 	checkpointed ids.Offset

@@ -18,7 +18,7 @@
 //	batch_order.go, reused_sequences.go        keep a producer's batches in order after a failed one
 //	transaction_guards.go, marker_fence.go     reject late batches and markers of transactions
 //	closed_topics.go, schema_rules.go          topics that are closed to producers, or validate schemas
-//	flush.go, flush_transactions.go            flush.messages, also for the coordinators' topics
+//	flush.go                                   waits until appended records are on the disk
 //
 // Leadership, about which package authority decides:
 //
@@ -88,8 +88,8 @@
 //     exceeds the log end of a replica that is in the ISR or has been proposed for it.
 //   - The callback of an append runs exactly once. With acks=-1 it reports success only
 //     after the high watermark has passed the records.
-//   - While flush.messages asks for a flush, the leader neither acknowledges nor commits the
-//     records that are not durable, and a follower does not report them.
+//   - The leader commits no record that is not on its disk, and a follower reports none that is not yet committed. With
+//     gregor.fsync.enable=false, that holds only while flush.messages asks for a flush.
 //   - At most one ISR proposal per partition is pending at the controller.
 //   - A follower appends and truncates only in the leader epoch in which it sent the fetch, and only while the
 //     partition is in the fetcher that sent it.

@@ -83,8 +83,8 @@ func (noFetchers) Busiest() float64               { return 0 }
 func (noFetchers) Close()                         {}
 
 // Lane is equal for partitions that may share a fetcher. Each disk has its own lanes, so that a disk that hangs stops
-// only its own partitions. So do topics with flush.messages, so that other topics do not wait for their flushes. After
-// a change of that setting, a partition may keep its fetcher.
+// only its own partitions. So do topics with flush.messages or without fsync, so that none waits for the others' disk writes.
+// After a change of these settings, a partition may keep its fetcher.
 type Lane struct {
 	disk  *disks.Disk // nil if there is only one
 	flush flushKind

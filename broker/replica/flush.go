@@ -4,57 +4,76 @@ import (
 	"errors"
 	"time"
 
+	"github.com/gregorbroker/gregor/broker/replica/disks"
 	"github.com/gregorbroker/gregor/storage/partlog"
 )
 
-// With flush.messages, a record counts only on the replicas that have flushed it:
+// A record counts only on the replicas that have it on their disks:
 //
-//	leader:   appends, and wakes the followers at once. Its flush runs meanwhile, and covers all appends since the
-//	          previous one. The high watermark and the producers with acks=1 wait for it.
-//	follower: appends all partitions of a response, flushes them at the same time, and then sends the next request, whose
+//	leader:   appends, and wakes the followers at once. Its sync runs meanwhile, and covers all appends since the
+//	          previous one. The high watermark waits for it. Producers with acks=1 wait only if flush.messages is due.
+//	follower: appends all partitions of a response, syncs them together, and then sends the next request, whose
 //	          offsets tell the leader what it has.
+//
+// With gregor.fsync.enable=false, all this happens only when flush.messages is due.
 
 // flushRetryDelay is the pause after a flush that has lacked a file descriptor.
 const flushRetryDelay = 100 * time.Millisecond
 
-// checkFlushLocked tells the core of a leader whether its log waits for a flush, and starts that flush.
+// checkFlushLocked tells the core of a leader whether its log waits for the disk, and starts that sync.
 func (p *Partition) checkFlushLocked(log *partlog.Log) {
-	p.core.durable, p.core.flushDue = log.FlushDue()
-	p.startFlushLocked()
-}
-
-// startFlushLocked starts a flush of the leader's log that is due. While the followers lack records of the previous flush,
-// another one would commit nothing, so it waits for them, unless there are records without acks=all. Under load the leader
-// therefore flushes once for each request of its followers.
-func (p *Partition) startFlushLocked() {
 	c := &p.core
-	if c.flushDue && c.role.leads && !p.flushing && (c.highWatermark >= c.durable || p.maybeAcknowledged > c.durable) {
+	c.durable, c.flushDue = log.FlushDue()
+	if c.syncDue = c.flushDue; !c.flushDue {
+		c.durable, c.syncDue = log.SyncDue()
+	}
+	p.startFlushLocked(log)
+}
+
+// startFlushLocked starts a sync of the leader's log that is due. While the followers lack records of the previous sync,
+// another one would commit nothing, so it waits for them, unless there are records without acks=all. Under load the leader
+// therefore syncs once for each request of its followers.
+func (p *Partition) startFlushLocked(log *partlog.Log) {
+	c := &p.core
+	if c.syncDue && c.role.leads && !p.flushing && (c.highWatermark >= c.durable || p.maybeAcknowledged > c.durable) {
 		p.flushing = true
-		p.queueDisk().QueueFlush(p.flushAsLeader)
+		p.queueSync(log)
 	}
 }
 
-// flushAsLeader flushes the log, and answers the producers that have waited only for this. The role may change meanwhile,
-// and the log may be truncated or moved. So only the log's state afterwards says what is durable.
-func (p *Partition) flushAsLeader() {
-	flushed := p.log.Load()
-	err := flushed.FlushIfDue()
+func (p *Partition) queueSync(log *partlog.Log) {
+	p.queueDisk().QueueSyncs(disks.SyncRequest{Log: log, Done: func(err error) { p.onSynced(log, err) }})
+}
+
+// onSynced is called when a sync of the leader's log has ended. It does not wait, because other partitions share the goroutine.
+func (p *Partition) onSynced(synced *partlog.Log, err error) {
 	p.m.Delays.noteFlush(p)
-	// The records are in the log, so their producers wait.
-	if errors.Is(err, partlog.ErrFileUnavailable) && flushed.Err() == nil {
+	switch {
+	case errors.Is(err, partlog.ErrFileUnavailable) && synced.Err() == nil: // the records are in the log, so their producers wait
 		p.m.workers.Schedule(func() {
-			p.m.opts.Tasks.Sleep(p.m.workers.Stopped(), nil, flushRetryDelay)
-			p.queueDisk().QueueFlush(p.flushAsLeader)
+			if p.m.workers.Pause(flushRetryDelay) {
+				p.queueSync(synced)
+			}
 		})
-		return
+	case p.mu.TryLock():
+		p.endFlushAndUnlock(synced, err)
+	default:
+		p.m.workers.Schedule(func() {
+			p.mu.Lock()
+			p.endFlushAndUnlock(synced, err)
+		})
 	}
+}
+
+// endFlushAndUnlock answers the producers that have waited only for the sync. The role may have changed meanwhile,
+// and the log may have been truncated or moved. So only the log's present state says what is durable.
+func (p *Partition) endFlushAndUnlock(synced *partlog.Log, err error) {
 	x := p.conditions()
-	p.mu.Lock()
 	p.flushing = false
 	var g progress
 	switch log := p.log.Load(); {
 	case !p.core.role.leads:
-	case err != nil && log == flushed:
+	case err != nil && log == synced:
 		g.completed = p.takeCompletedLocked(p.handleLogErrorLocked(err))
 	default:
 		p.checkFlushLocked(log)

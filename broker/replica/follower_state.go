@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/gregorbroker/gregor/broker/replica/disks"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/partlog"
 	"go.uber.org/zap"
@@ -41,11 +42,10 @@ func (f *Following) QuotaDelay(n int) time.Duration {
 // QueueFlush runs a job in the background, together with other flushes of the partition's disk.
 func (f *Following) QueueFlush(job func()) { f.Partition.queueDisk().QueueFlush(job) }
 
-// FlushIfDue flushes the open log if its topic asks for that.
-func (f *Following) FlushIfDue() error {
-	err := f.Log().FlushIfDue()
+// SyncDisk returns the disk that syncs the open log.
+func (f *Following) SyncDisk() *disks.Disk {
 	f.Partition.m.Delays.noteFlush(f.Partition)
-	return err
+	return f.Partition.queueDisk()
 }
 
 // HandleLogError reacts to an error of the log, and returns the error for the caller.

@@ -42,8 +42,16 @@ func (c *core) waitsFor(f *follower, x *conditions) bool {
 	return f.joining && f.caughtUp(c.logEnd, x) && f.eligible(x.brokers) && !c.excludes(f, x)
 }
 
-// storedEnd returns the offset before which the leader itself has the records as safely as flush.messages requires.
+// storedEnd returns the offset before which the records count as stored on the leader itself.
 func (c *core) storedEnd() ids.Offset {
+	if c.syncDue {
+		return min(c.durable, c.logEnd)
+	}
+	return c.logEnd
+}
+
+// flushedEnd returns the offset before which flush.messages lets the leader acknowledge records with acks=1.
+func (c *core) flushedEnd() ids.Offset {
 	if c.flushDue {
 		return min(c.durable, c.logEnd)
 	}

@@ -49,7 +49,7 @@ func (w *world) openJBOD(l *listener) {
 	if w.logs, err = logdir.Open(logdir.Options{FS: w.fs, Dirs: []string{"/a", "/b"}, Env: env, ClusterID: "c", NodeID: 1}); err != nil {
 		w.t.Fatal(err)
 	}
-	values, _ := configs.Resolve(map[string]string{"node.id": "1", "process.roles": "broker"})
+	values, _ := configs.Resolve(map[string]string{"node.id": "1", "process.roles": "broker", "gregor.fsync.enable": "false"})
 	l.dirs, l.alters = make(chan *kmsg.AssignReplicasToDirsRequest, 10), make(chan *kmsg.AlterPartitionRequest, 10)
 	m := New(Options{Node: 1, FS: w.fs, Logs: w.logs, Clock: clock, Broker: values, Controller: l,
 		BrokerEpoch: func() int64 { return 7 }})

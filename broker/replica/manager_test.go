@@ -52,7 +52,7 @@ func (w *world) open() {
 	if w.logs, err = logdir.Open(logdir.Options{FS: w.fs, Dirs: []string{"/data"}, Env: env, ClusterID: "c", NodeID: 1}); err != nil {
 		w.t.Fatal(err)
 	}
-	values, _ := configs.Resolve(map[string]string{"node.id": "1", "process.roles": "broker"})
+	values, _ := configs.Resolve(map[string]string{"node.id": "1", "process.roles": "broker", "gregor.fsync.enable": "false"})
 	w.m = New(Options{Node: 1, FS: w.fs, Logs: w.logs, Clock: clock, Broker: values})
 }
 

@@ -273,7 +273,7 @@ type progress struct {
 // progressLocked publishes the positions of the core after an event. The argument `appended` is the
 // number of bytes written to the log, or 0 if only the high watermark moved.
 func (p *Partition) progressLocked(log *partlog.Log, appended int, txnChanged bool) (g progress) {
-	p.startFlushLocked()
+	p.startFlushLocked(log)
 	u := &p.uncommitted
 	u.bytes += int64(appended)
 	u.txnChanged = u.txnChanged || txnChanged

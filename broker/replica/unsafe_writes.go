@@ -54,7 +54,7 @@ func (p *Partition) releaseHeldWrites() {
 		if !u.held {
 			return false
 		}
-		if mustWait || u.last >= p.core.storedEnd() {
+		if mustWait || u.last >= p.core.flushedEnd() {
 			p.m.Impairments.holdsWrites.Store(true)
 			return false
 		}

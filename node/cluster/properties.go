@@ -69,6 +69,9 @@ func (o Options) defaults() map[string]string {
 		// A node waits for the quorum as long as a test keeps the other nodes down.
 		prop.InitialBrokerRegistrationTimeoutMs.Name(): "2147483647",
 	})
+	if o.Dir == "" { // the data ends with the cluster
+		p[prop.GregorFsyncEnable.Name()] = "false"
+	}
 	return p
 }
 

@@ -105,6 +105,7 @@ var topicSynonyms = map[string]string{
 	"file.delete.delay.ms":            "log.segment.delete.delay.ms",
 	"flush.messages":                  "log.flush.interval.messages",
 	"flush.ms":                        "log.flush.interval.ms",
+	"gregor.fsync.enable":             "gregor.fsync.enable",
 	"index.interval.bytes":            "log.index.interval.bytes",
 	"local.retention.bytes":           "log.local.retention.bytes",
 	"local.retention.ms":              "log.local.retention.ms",

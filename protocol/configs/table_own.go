@@ -53,6 +53,8 @@ var ownKeys = []row{
 		"If false, the HTTP port does not serve /debug/pprof."},
 	{"gregor.unclean.recovery.timeout.ms", Long, "300000", atLeast(0), Low, ReadOnly, acts | internal,
 		"Time, in ms, for which the controller waits for the log ends of absent replicas when the last leader of a partition has returned from a crash and shows no loss."},
+	{"gregor.fsync.enable", Boolean, "true", nil, High, ClusterWide, acts | internal,
+		"Default of the topic setting of this name, also for the internal topics. If false, a power cut can lose acknowledged records."},
 	{"gregor.topic.undelete.ms", Long, "3600000", atLeast(0), Medium, ClusterWide, acts | internal,
 		"Time, in ms, for which gregor topic undelete can bring a deleted topic back, unless a disk needs the space; 0 keeps no data. The controller reads it at the deletion."},
 	{"gregor.topic.rules.name.pattern", String, null, namePattern{}, Medium, ClusterWide, acts | internal,
@@ -120,6 +122,8 @@ var ownKeys = []row{
 var ownTopicKeys = []row{
 	{"gregor.deletion.protection", Boolean, "false", nil, Medium, ClusterWide, acts | internal,
 		"If true, no client can delete the topic."},
+	{"gregor.fsync.enable", Boolean, "true", nil, High, ClusterWide, acts | internal,
+		"If true, a record counts on a replica only when it is on the disk, so acks=all survives a power cut. Turn it off only for data that you can afford to lose."},
 	{"gregor.mirror.source", String, "", nil, Medium, ClusterWide, acts | internal,
 		"Unless it is empty, the topic is closed: it refuses producers, and takes only copies from the source that the value names. gregor mirror and gregor restore set and remove it."},
 	{"confluent.key.schema.validation", Boolean, "false", nil, Medium, ClusterWide, acts | internal,

@@ -195,7 +195,7 @@ var experiments = map[string]experiment{
 	"MaxMessageBytes":     {nil, func(c *partlog.Config) { c.MaxMessageBytes = 100 }, refused("k", 0)},
 	"MaxRecordBytes":      {nil, func(c *partlog.Config) { c.MaxRecordBytes = 10 }, compressedRefused},
 	"FlushMessages":       {nil, func(c *partlog.Config) { c.FlushMessages = 2 }, (*trial).flushed},
-	"FlushTransactions":   {nil, func(c *partlog.Config) { c.FlushTransactions = true }, flushDueInTransaction},
+	"Sync":                {nil, func(c *partlog.Config) { c.Sync = true }, syncDue},
 	"FlushMs":             {nil, func(c *partlog.Config) { c.FlushMs = 10 }, (*trial).flushed},
 	"RetentionBytes":      {nil, func(c *partlog.Config) { c.RetentionBytes = 1000 }, (*trial).retained},
 	"RetentionMs":         {nil, func(c *partlog.Config) { c.RetentionMs = 10 }, (*trial).retained},
@@ -276,16 +276,8 @@ func TestEveryFieldActsAtOnce(t *testing.T) {
 	}
 }
 
-func flushDueInTransaction(w *trial) any {
-	w.must(w.l.Flush())
+func syncDue(w *trial) any {
 	w.fill(1)
-	_, before := w.l.FlushDue()
-	b := batch.NewBuilder(batch.Options{Transactional: true, Producer: &batch.Producer{ID: 1}})
-	b.Append(w.now, nil, nil, nil)
-	v, err := b.Bytes()
-	w.must(err)
-	_, err = w.l.AppendAsLeader(v, 1, partlog.Client, w.now, nil)
-	w.must(err)
-	_, after := w.l.FlushDue()
-	return after && !before
+	_, due := w.l.SyncDue()
+	return due
 }

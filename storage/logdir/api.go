@@ -3,7 +3,7 @@
 // that fails.
 //
 // Open locks the directories, reads meta.properties and the checkpoints, removes the clean-shutdown
-// file and lists the partitions. OpenPartition opens a partition when it is needed. The owner calls
+// file, replays the journal (journal.go) and lists the partitions. OpenPartition opens a partition when it is needed. The owner calls
 // Tick and SaveChangedCheckpoints periodically; this package starts no periodic goroutine. Close
 // flushes the logs and writes the checkpoints and then the clean-shutdown file.
 //

@@ -16,6 +16,7 @@ import (
 	"github.com/gregorbroker/gregor/internal/bubble"
 	"github.com/gregorbroker/gregor/internal/workstate"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/journal"
 	"github.com/gregorbroker/gregor/storage/logdir/retired"
 	"github.com/gregorbroker/gregor/storage/partlog"
 	"github.com/gregorbroker/gregor/storage/partlog/defects"
@@ -67,6 +68,8 @@ type Dir struct {
 
 	Path string
 	Meta MetaProperties
+	// Journal makes small appends durable. Its owner commits it, and calls its checkpoints.
+	Journal *journal.Journal
 
 	fs     *vfs.Pool
 	lock   io.Closer
@@ -178,6 +181,11 @@ func Open(o Options) (*Set, error) {
 		} else {
 			d.fs = vfs.NewPool(withoutVolume{watched}, d.Path, s.descriptors)
 		}
+		var diskBytes int64
+		if err == nil {
+			_, diskBytes, _ = d.Space() // watchSpace reports an error
+		}
+		d.Journal = s.newJournal(d, diskBytes)
 		if refused(err) {
 			s.unlock()
 			return nil, err
@@ -215,6 +223,7 @@ func (s *Set) firstFailure() error {
 
 func (s *Set) unlock() {
 	for _, d := range s.dirs {
+		d.Journal.Close()
 		d.fs.Close()
 		if d.lock != nil {
 			d.lock.Close()
@@ -261,6 +270,9 @@ func (s *Set) openDir(d *Dir) error {
 		if runtime.GOOS == "linux" && s.o.FS == vfs.OS { // it may be a folder of Windows in a container
 			d.fs.FS = vfs.KeepMovable(d.fs.FS)
 		}
+	}
+	if err := s.replayJournal(d); err != nil {
+		return err
 	}
 	if err := s.list(d); err != nil {
 		return err

@@ -146,6 +146,12 @@ func (s *Set) openIn(d *Dir, tp ids.TopicPartition, path string, id, onDisk ids.
 			return nil, err
 		}
 	}
+	var err error
+	if lies && !d.clean && c != nil && c.Sync {
+		if o.Synced, err = d.isSynced(path); err != nil {
+			return nil, s.openError(tp, d, err)
+		}
+	}
 	l, err := d.openLog(o)
 	if err != nil {
 		return nil, s.openError(tp, d, err)

@@ -222,6 +222,10 @@ func (g *Register) finishFor(d *Dir, needed *ids.TopicPartition) error {
 	if len(list) == 0 {
 		return nil
 	}
+	if err := g.s.syncLeaving(d, list); err != nil && ioFailure(err) { // a shortage must not delay a deletion
+		g.s.FailDir(d, err)
+		return fmt.Errorf("remove partitions from %s: %w", d.Path, err)
+	}
 	names := make([]ids.TopicPartition, len(list))
 	for i, r := range list {
 		names[i] = r.tp

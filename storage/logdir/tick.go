@@ -12,6 +12,7 @@ import (
 	"github.com/gregorbroker/gregor/internal/parallel"
 	"github.com/gregorbroker/gregor/internal/workstate"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/journal"
 	"github.com/gregorbroker/gregor/storage/partlog"
 	"github.com/gregorbroker/gregor/storage/segment"
 	"github.com/gregorbroker/gregor/storage/vfs"
@@ -181,6 +182,7 @@ func (s *Set) report(tp ids.TopicPartition, d *Dir, err error) {
 // to each directory whose logs were all closed cleanly, and unlocks the directories.
 // After an unclean start it first recovers the partitions that were never opened.
 func (s *Set) Close(brokerEpoch int64, hw HighWatermarks) error {
+	s.closeJournals()
 	s.awaitWork()
 	removed := s.Retired.Finish()
 	s.recoverUnopened()
@@ -189,7 +191,11 @@ func (s *Set) Close(brokerEpoch int64, hw HighWatermarks) error {
 		if d.dirty.Load() || s.Retired.hasQueued(d) {
 			continue
 		}
-		if err := writeClean(d.fs, d.Path, brokerEpoch); err != nil {
+		err := journal.Remove(d.fs, d.Path)
+		if err == nil {
+			err = writeClean(d.fs, d.Path, brokerEpoch)
+		}
+		if err != nil {
 			errs = append(errs, fmt.Errorf("%s: %w", d.Path, err))
 		}
 	}
@@ -238,6 +244,7 @@ func (s *Set) recoverUnopened() {
 // CloseUnclean unlocks the directories without writing anything, like a kill of the
 // process.
 func (s *Set) CloseUnclean() {
+	s.closeJournals()
 	for _, e := range s.openLogs() {
 		_ = e.log.Close(false)
 	}

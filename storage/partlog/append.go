@@ -23,7 +23,7 @@ import (
 // Errors are those of this package and of package producers. An I/O error is
 // wrapped in ErrFailed and stops the log, unless the log could be restored (disk full).
 //
-// No append flushes. A caller that acknowledges records must ask FlushDue first.
+// No append flushes. A caller that acknowledges records must ask SyncDue and FlushDue first.
 func (l *Log) AppendAsLeader(batches []byte, epoch ids.LeaderEpoch, origin Origin, now int64, from *Sender) (AppendInfo, error) {
 	info := AppendInfo{FirstOffset: ids.NoOffset, LastOffset: ids.NoOffset, MaxTimestamp: batch.NoTimestamp, LogAppendTime: batch.NoTimestamp}
 	cfg := l.config.Load()
@@ -262,9 +262,6 @@ func (l *Log) addBatches(s *segment.Segment, buf []byte, hs []segment.Header, in
 		h := &hs[i]
 		l.remember(h.Base, s, sizeOf(s))
 		s.AddBatch(h, cfg.IndexIntervalBytes)
-		if l.plainTail += h.Next() - l.end; h.Transactional() {
-			l.plainTail = 0
-		}
 		l.end = h.Next()
 		if h.Epoch >= 0 {
 			if last, ok := l.epochs.Latest(); !ok || h.Epoch != last.Epoch {

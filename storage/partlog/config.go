@@ -15,7 +15,7 @@ type Config struct {
 	MaxRecordBytes     int32 // max.decompressed.message.bytes, for one record of a compressed batch
 	FlushMessages      int64 // flush.messages
 	FlushMs            int64 // flush.ms
-	FlushTransactions  bool  // each transactional batch and marker makes a flush due
+	Sync               bool  // gregor.fsync.enable; see SyncDue
 	RetentionBytes     int64 // retention.bytes, -1 = unlimited
 	RetentionMs        int64 // retention.ms, -1 = unlimited
 	FileDeleteDelayMs  int64 // file.delete.delay.ms

@@ -97,6 +97,11 @@ func (r *DiskSpace) asShortage(err error) error {
 	return nil
 }
 
+// IsShortage reports whether an operation has lacked disk space or a file descriptor, and has lost no data.
+func IsShortage(err error) bool {
+	return !errors.Is(err, ErrFailed) && (*DiskSpace)(nil).asShortage(err) != nil
+}
+
 // failUnlessTemporary returns the error of an operation that left the log unchanged. It also stops the
 // log (see fail), except in two cases: a lack of disk space or file descriptors, and a damaged batch,
 // which another replica can replace. Callers hold mu.

@@ -112,7 +112,7 @@ type flushJob struct {
 	txns       []*segment.Segment
 	others     []string  // further files to sync, such as the producer snapshots that rolls have written
 	epochs     []byte    // nil if the file is up to date
-	named      int64     // the new value of fileCountSynced after this flush
+	named      int32     // the new value of fileCountSynced after this flush
 	listed     int64     // the version of the segment list that is synced, or 0
 	after      *detached // the flush waits until these segments are renamed; may be nil
 	names      bool      // the directory must be synced

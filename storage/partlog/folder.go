@@ -17,7 +17,7 @@ type folder struct {
 	// fileCount is the number of files that were created. fileCountSynced is the number of files whose
 	// directory entry is durable. A flush raises fileCountSynced only after its sync. If a segment is
 	// rolled during this sync, the roll must also sync the directory.
-	fileCount, fileCountSynced int64
+	fileCount, fileCountSynced int32
 	// `created` counts how often this process created the directory or partition.metadata. After the
 	// directory and the file were synced, `createdSynced` is set to this count plus one. So the directory
 	// and the file are durable if `createdSynced` is larger than `created`.

@@ -1,7 +1,7 @@
 // Package partlog is one partition's log: append, read, flush, truncate, retention and recovery. A log
 // is a directory with segments (package segment), a leader-epoch history (package epochs), a producer
-// state (package producers) and partition.metadata. All files but producers.RecentFile, SegmentListFile and truncationMark
-// are Kafka's.
+// state (package producers) and partition.metadata. All files are Kafka's, except for those of
+// package privatefile.
 //
 // An append on the leader first validates the batch in the request's buffer, without a lock. Under the
 // writer lock it then checks the producer state, writes offset and leader epoch into the batch, rolls
@@ -13,8 +13,8 @@
 // only if the region must end before the end of the log.
 //
 // Everything before RecoveryPoint is durable: batches, epochs and aborted transactions. Flush raises
-// the recovery point. FlushDue says when flush.messages asks for a flush. After a crash
-// only the batches after the recovery point are read again.
+// the recovery point. After a crash only the batches after the recovery point are read again. Before a batch
+// is acknowledged, it is enough that its bytes are durable, by a sync (sync.go) or in the directory's journal (tail.go).
 //
 // What a log lacks is in one list, see Defects. Damage is found by readers (verifyread.go) and by Scrub, and holes by Open
 // (holes.go). ReplaceDamaged patches a batch (repairbatch.go), and Refill a sealed segment (copysegment.go). The caller decides
@@ -35,7 +35,7 @@
 // Retention holds no lock while it renames or removes files (trash.go).
 //
 // Invariants:
-//   - Flushed records survive a power cut. The recovered log is a prefix of the appended one, and ends with a
+//   - Flushed and synced records survive a power cut. The recovered log is a prefix of the appended one, and ends with a
 //     complete batch. Truncated records can return only if nothing was appended after the truncation.
 //   - A follower that has caught up has its leader's batches, leader epochs, producer state and aborted
 //     transactions.
@@ -129,6 +129,7 @@ type Log struct {
 
 	lifecycle
 	unsaved
+	syncState
 	defects logDefects
 }
 
@@ -150,8 +151,7 @@ type offsets struct {
 	// `committed` is the last high watermark that was set, but at most the end offset. Transactions whose
 	// marker is before this offset are decided.
 	committed   ids.Offset
-	plainTail   ids.Offset // at least this many offsets at the end of the log belong to no transaction
-	synced      ids.Offset // the batches before it are durable, but perhaps not the other files; see syncBatches
+	synced      ids.Offset // the batches before it are durable, but perhaps not the other files; see sync.go
 	truncations int64      // number of truncations; a flush or a cleaner compares it to notice a truncation
 }
 
@@ -185,6 +185,9 @@ type unsaved struct {
 	// recoveredMarkers: the recovery has found markers after the recovery point. The transaction indexes may lack their aborts
 	// until the producer state is loaded.
 	recoveredMarkers bool
+	// journaled: the journal may have entries with the log's token for the active segment.
+	journaled bool
+	sealing   bool // a roll has begun, so the active segment must get no more entries
 }
 
 // TP returns the topic and partition.

@@ -50,6 +50,7 @@ func Open(o Options) (*Log, error) {
 	l.config.Store(o.Config)
 	l.logStart, l.start, l.end, l.recovered = o.LogStartOffset, o.LogStartOffset, o.LogStartOffset, o.LogStartOffset
 	l.lastFlush = l.env.Clock()
+	l.forgetSyncedBytes()
 	l.drawJitter()
 	names, err := o.FS.ReadDir(o.Dir)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -62,6 +63,9 @@ func Open(o Options) (*Log, error) {
 			aside: &strayDir{l: l, newPath: o.SetAside, durableEnd: o.RecoveryPoint}}
 		err = op.load(names)
 		op.aside.report()
+		if err == nil && (o.Synced || o.CleanShutdown && l.recovered == l.end) {
+			l.assumeSynced()
+		}
 	}
 	if err != nil {
 		l.unloadAll()
@@ -298,6 +302,8 @@ func (o *opening) sortNames(names []vfs.Entry) (logs []ids.Offset, err error) {
 			l.dir.idKnown = id == l.topicID
 		case e.Name == truncationMark:
 			l.truncationUnsynced = true
+		case parseToken(e.Name) != 0:
+			l.token, l.journaled = parseToken(e.Name), o.Config.Sync // an undelete opens a log that this process has written
 		case !ok:
 		case suffix == segment.LogSuffix:
 			logs = append(logs, base)
@@ -310,7 +316,7 @@ func (o *opening) sortNames(names []vfs.Entry) (logs []ids.Offset, err error) {
 		base, suffix, ok := splitName(e.Name)
 		orphan := ok && suffix != segment.LogSuffix && suffix != segment.SnapshotSuffix && !have[segment.FileName(base, segment.LogSuffix)]
 		isCurrentV1 := e.Name == privatefile.SegmentListV1 && !hasName(names, SegmentListFile)
-		isOwn := e.Name == SegmentListFile || isCurrentV1 || e.Name == truncationMark
+		isOwn := e.Name == SegmentListFile || isCurrentV1 || e.Name == truncationMark || l.token != 0 && parseToken(e.Name) == l.token
 		if orphan || strings.HasSuffix(e.Name, segment.DeletedSuffix) && !isOwn {
 			why := deletion.Marked
 			if orphan {

@@ -45,6 +45,8 @@ func (l *Log) rollTo(base ids.Offset, cfg *Config, now int64) (*segment.Segment,
 	if err := l.syncTruncationToWrite(); err != nil {
 		return nil, err
 	}
+	l.sealing = true
+	defer func() { l.sealing = false }()
 	old := l.segs.active()
 	if old != nil {
 		if err := l.sealActive(old, base); err != nil {
@@ -62,6 +64,8 @@ func (l *Log) rollTo(base ids.Offset, cfg *Config, now int64) (*segment.Segment,
 	s.Active = true
 	l.segs = append(l.segs, s)
 	l.dir.fileCount++
+	l.journaled = false
+	l.forgetSyncedBytes()
 	l.drawJitter()
 	if n := len(l.segs); old == nil {
 		l.recovered = max(l.recovered, min(base, l.end))
@@ -99,6 +103,7 @@ func (l *Log) sealActive(old *segment.Segment, base ids.Offset) error {
 // The directory entry must be durable. Otherwise a crash might remove the sealed segment and keep the next segment.
 // A compacted log has gaps between segments, so a recovery could not notice that the end of a segment is lost. So its
 // batches must be durable too. Tick keeps the unsynced part small (flushAhead).
+// The journal's entries apply only to the last segment, so a segment that has any is synced too.
 // No flush syncs a segment that ends at the recovery point, although a truncation may have cut its indexes without a sync.
 func (l *Log) saveBeforeRoll(s *segment.Segment) error {
 	if err := s.Save(false, true); err != nil {
@@ -113,14 +118,14 @@ func (l *Log) saveBeforeRoll(s *segment.Segment) error {
 		return err
 	}
 	compact, names, files := l.config.Load().Compact, l.dir.namesDirty(), l.dir.fileCount
-	endsAtRecoveryPoint := l.recovered >= l.end
+	endsAtRecoveryPoint, journaled := l.recovered >= l.end, l.journaled
 	var indexes []string
 	if compact || endsAtRecoveryPoint {
 		indexes = s.UnsyncedIndexes()
 	}
 	defer f.Acquire().Release()
 	l.mu.Unlock()
-	if trimmed || compact || endsAtRecoveryPoint {
+	if trimmed || compact || endsAtRecoveryPoint || journaled {
 		err = f.Sync()
 	}
 	if err == nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/deletion"
 	"github.com/gregorbroker/gregor/storage/segment"
+	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
 // cutName returns a slash and the name of the file for the bytes of a segment from a position on.
@@ -78,7 +79,7 @@ func (d *strayDir) move(file, name string, size int64) error {
 	fsys := d.l.dir.FS
 	if fsys.Rename(file, d.path+name) == nil {
 		d.used = true
-		return fsys.SyncDir(d.path)
+		return errors.Join(vfs.SyncFile(fsys, d.path+name), fsys.SyncDir(d.path)) // the journal no longer covers the file
 	}
 	f, err := fsys.OpenFile(file, os.O_RDONLY) // the partition's folder may be a link to another file system
 	if err != nil {

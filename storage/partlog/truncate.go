@@ -21,7 +21,7 @@ import (
 //
 // The truncation is durable before the log grows again, so a power cut never puts removed records in the place of
 // later ones. If only unflushed records of the active segment are removed, the sync is left to SyncTruncation or the
-// next append. That sync writes everything since the last flush, which can take seconds.
+// next append. Without Config.Sync, that sync writes everything since the last flush, which can take seconds.
 func (l *Log) TruncateTo(off ids.Offset) error {
 	return l.truncateTo(off, nil)
 }
@@ -190,8 +190,17 @@ func (l *Log) truncate(off ids.Offset, durable bool, keep *strayDir) error {
 		l.epochsDirty = true // so that the next flush has something to do
 		return nil
 	}
+	return l.finishTruncation()
+}
+
+// finishTruncation makes a truncation durable whose last segment is synced or removed. Callers hold wmu and mu.
+func (l *Log) finishTruncation() error {
+	if err := l.replaceToken(); err != nil {
+		return err
+	}
 	err := errors.Join(l.saveEpochs(), vfs.AwaitRelease(func() error { return l.dir.syncNames(l.dir.Path) }))
 	if err == nil {
+		l.journaled = false
 		l.endTruncation()
 	}
 	return err
@@ -216,7 +225,8 @@ func (l *Log) lower(off, removed ids.Offset) (err error) {
 		}
 	}()
 	l.truncations++
-	l.decided, l.synced, l.plainTail = false, min(l.synced, off), 0
+	l.decided, l.synced = false, min(l.synced, removed)
+	l.forgetSyncedBytes()
 	l.markUsed()
 	lowered := l.saveRecoveryPoint
 	if off >= l.recovered && off >= l.start {
@@ -306,10 +316,9 @@ func (l *Log) restart(r RemotePart, keep *strayDir) error {
 		l.producers.snapshots = []ids.Offset{off}
 	}
 	// The deletion of the old files must be durable before the new segment is created.
-	if err := errors.Join(l.saveEpochs(), l.dir.syncNames(l.dir.Path)); err != nil {
+	if err := l.finishTruncation(); err != nil {
 		return l.fail("truncate", err)
 	}
-	l.endTruncation()
 	if _, err := l.rollTo(off, l.config.Load(), l.env.Clock()); errors.Is(err, ErrDiskFull) || errors.Is(err, ErrFileUnavailable) {
 		return nil // the next append creates the segment; after a restart before it, the log is empty
 	} else if err != nil {

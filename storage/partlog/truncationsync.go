@@ -19,9 +19,10 @@ func (l *Log) deferTruncationSync() bool {
 	return l.truncationUnsynced
 }
 
-// endTruncation is called when all truncations are durable. Callers hold mu.
+// endTruncation is called when all truncations are durable in the segments. They end only when the journal cannot undo them
+// either. Callers hold mu.
 func (l *Log) endTruncation() {
-	if l.truncationUnsynced {
+	if l.truncationUnsynced && !l.journaled {
 		l.truncationUnsynced = false
 		_ = deletion.Remove(l.dir.FS, l.dir.Path+"/"+truncationMark, deletion.NoRecords) // if it stays, it costs one sync
 	}
@@ -61,6 +62,26 @@ func (l *Log) syncTruncationToWrite() error {
 	if err != nil {
 		return l.fail("truncate", err)
 	}
+	if l.truncationUnsynced && l.journaled {
+		if err := l.retireEntries(); err != nil {
+			return l.failUnlessTemporary("truncate", err)
+		}
+	}
 	l.endTruncation()
 	return nil
+}
+
+// retireEntries durably replaces the token. Callers hold wmu and mu. It releases mu during the sync.
+func (l *Log) retireEntries() error {
+	if err := l.replaceToken(); err != nil {
+		return err
+	}
+	dir := l.dir.Path
+	l.mu.Unlock()
+	err := l.dir.FS.SyncDir(dir)
+	l.mu.Lock()
+	if err == nil {
+		l.journaled = false
+	}
+	return err
 }

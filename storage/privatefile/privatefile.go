@@ -4,7 +4,10 @@
 // Apache Kafka ignores unknown files, but fails on an unknown folder. So gregor adds no folders of its own.
 package privatefile
 
-import "slices"
+import (
+	"slices"
+	"strings"
+)
 
 // Files of a log directory.
 const (
@@ -13,6 +16,9 @@ const (
 	RemoteSegments  = "gregor-remote-segments"  // a broker's snapshot of __remote_log_metadata
 	RemoteStore     = "gregor-remote-store"     // the broker has used a remote store
 	RemoteCompared  = "gregor-remote-compared"  // the logs were compared with that store
+
+	Journal0 = "gregor-journal-0" // batches that their segments may lack after a crash; a clean stop removes both files
+	Journal1 = "gregor-journal-1"
 )
 
 // Files of a partition's folder.
@@ -22,6 +28,8 @@ const (
 	RecentBatches = "recent-batches"              // completes the newest producer snapshot
 
 	TruncationMark = "unsynced-truncation.deleted" // a truncation is not durable yet; Apache Kafka removes it too
+	// JournalTokenPrefix is followed by 16 hex digits and ".deleted". The journal applies only to a folder with its token.
+	JournalTokenPrefix = ".gregor-journal-"
 )
 
 // Files of the metadata log's folder.
@@ -51,11 +59,13 @@ const (
 
 // Names has all private files.
 var Names = [...][]string{
-	LogDirectory: {DeletedReplicas, LostRecords, RemoteSegments, RemoteStore, RemoteCompared},
+	LogDirectory: {DeletedReplicas, LostRecords, RemoteSegments, RemoteStore, RemoteCompared, Journal0, Journal1},
 	Partition:    {SegmentList, SegmentListV1, RecentBatches, TruncationMark},
 	MetadataLog:  {HighWatermark, LastCommitted, RestrictionsEnforced},
 	Transient:    {Probe, MetadataProbe},
 }
 
 // Has reports whether a private file of this name belongs in the place.
-func (p Place) Has(name string) bool { return slices.Contains(Names[p], name) }
+func (p Place) Has(name string) bool {
+	return slices.Contains(Names[p], name) || p == Partition && strings.HasPrefix(name, JournalTokenPrefix)
+}

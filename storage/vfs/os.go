@@ -62,6 +62,9 @@ func (f osFile) Forget(off, n int64) error {
 
 // OpenFile opens name. New files have mode 0644, like Kafka's with the usual umask.
 func (osFS) OpenFile(name string, flag int) (File, error) {
+	if flag&Direct != 0 {
+		return openDirect(name, flag&^Direct)
+	}
 	var f *os.File
 	var err error
 	if flag == OnlyCached {

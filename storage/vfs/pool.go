@@ -45,6 +45,9 @@ func (p *Pool) CanSyncAll(name string) bool { return p.volume != nil && p.volume
 // SyncAll makes all files and names durable for which CanSyncAll is true. Concurrent callers share one sync.
 func (p *Pool) SyncAll() error { return p.awaitSync(p.begun.Load() + 1) }
 
+// SyncAllOnce is SyncAll, unless one has succeeded before. It is for the files that an earlier process has written.
+func (p *Pool) SyncAllOnce() error { return p.awaitSync(1) }
+
 // awaitSync returns when the sync with the given number has ended. It begins that sync if necessary.
 func (p *Pool) awaitSync(number uint64) error {
 	if p.ended.Load() >= number {

@@ -28,7 +28,7 @@ import (
 // FS is a file system. All methods are safe for concurrent use. Errors contain the path, and errors.Is
 // finds fs.ErrNotExist and similar errors.
 type FS interface {
-	// OpenFile accepts os.O_RDONLY or os.O_RDWR, with os.O_CREATE, os.O_EXCL and os.O_TRUNC. It also accepts OnlyCached.
+	// OpenFile accepts os.O_RDONLY or os.O_RDWR, with os.O_CREATE, os.O_EXCL and os.O_TRUNC. It also accepts OnlyCached and Direct.
 	OpenFile(name string, flag int) (File, error)
 	Remove(name string) error
 	RemoveAll(name string) error

@@ -88,7 +88,18 @@ func (w *Watched) OpenFile(name string, flag int) (File, error) {
 	if err != nil {
 		return nil, err
 	}
+	if flag&Direct != 0 {
+		return &watchedDirectFile{watchedFile{f, w}}, nil
+	}
 	return &watchedFile{f, w}, nil
+}
+
+// watchedDirectFile counts its writes as slow, because they include a sync.
+type watchedDirectFile struct{ watchedFile }
+
+func (f *watchedDirectFile) WriteAt(p []byte, off int64) (int, error) {
+	defer f.w.slow.begin().Add(-1)
+	return f.File.WriteAt(p, off)
 }
 
 // Remove implements FS.

@@ -22,6 +22,7 @@ type Disk struct {
 	refusal      chan struct{}
 
 	flushes, loads jobQueue
+	syncs          syncQueue
 	workers        *workers.Group
 
 	hangs     atomic.Bool  // see hangs.go

@@ -71,6 +71,8 @@ type fetchedPartition struct {
 	failures   int        // in a row
 	turn       uint64     // orders partitions by when they last got records; 0 if the order is left to the leader
 
+	leaderHighWatermark ids.Offset // in the latest response with records
+
 	probe probeState
 	truncations
 	syncing atomic.Bool // a sync of the latest truncation is queued or running
@@ -371,6 +373,7 @@ func (f *fetcher) handlePartition(fp *fetchedPartition, r *kmsg.FetchResponseTop
 		f.postpone(coldJob{fp: fp, records: r.RecordBatches, highWatermark: ids.Offset(r.HighWatermark), logStart: ids.Offset(r.LogStartOffset)}):
 		return fp.QuotaDelay(len(r.RecordBatches))
 	default:
+		fp.leaderHighWatermark = ids.Offset(r.HighWatermark)
 		at, err = fp.Replicate(r.RecordBatches, ids.Offset(r.HighWatermark), ids.Offset(r.LogStartOffset))
 	}
 	if err != nil {

@@ -3,6 +3,8 @@ package follower
 import (
 	"slices"
 	"sync/atomic"
+
+	"github.com/gregorbroker/gregor/broker/replica/disks"
 )
 
 // followerFlush is the flush of one partition of a fetcher.
@@ -11,12 +13,23 @@ type followerFlush struct {
 	err error
 }
 
-// flushLogs flushes the logs of the partitions that the next request names, where flush.messages asks for it. It returns
-// the partitions whose position may be reported. It also covers the records that a former leader had not flushed yet.
+// isFlushDue reports whether a partition's position may be reported only after a sync. A position below the leader's high
+// watermark commits nothing, and admits the replica to no ISR. So a replica that catches up syncs once, at the end.
+func (fp *fetchedPartition) isFlushDue() bool {
+	log := fp.Log()
+	if _, due := log.FlushDue(); due {
+		return true
+	}
+	_, due := log.SyncDue()
+	return due && fp.at.Offset >= fp.leaderHighWatermark
+}
+
+// flushLogs makes the logs of the partitions that the next request names durable. It returns the partitions whose
+// position may be reported. It also covers the records that a former leader had not synced yet.
 func (f *fetcher) flushLogs(named []*fetchedPartition) []*fetchedPartition {
 	var due []followerFlush
 	for _, fp := range named {
-		if _, is := fp.Log().FlushDue(); is {
+		if fp.isFlushDue() {
 			due = append(due, followerFlush{fp: fp})
 		}
 	}
@@ -35,21 +48,30 @@ func (f *fetcher) flushLogs(named []*fetchedPartition) []*fetchedPartition {
 	return slices.DeleteFunc(named, func(fp *fetchedPartition) bool { return !fp.positioned })
 }
 
-// flushTogether runs the flushes at the same time and waits for them. It returns false if the manager stops first.
+// flushTogether queues the syncs at once, so that they share a commit,
+// and waits for them. It returns false if the manager stops first.
 func (f *fetcher) flushTogether(list []followerFlush) bool {
 	m := f.m
 	var left atomic.Int32
 	left.Store(int32(len(list)))
 	done := make(chan struct{})
+	var disk *disks.Disk
+	requests := make([]disks.SyncRequest, 0, len(list))
 	for i := range list {
 		d := &list[i]
-		d.fp.QueueFlush(func() {
-			d.err = d.fp.FlushIfDue()
-			if left.Add(-1) == 0 {
+		if next := d.fp.SyncDisk(); next != disk { // a fetcher has several disks only while a partition moves
+			if disk != nil {
+				disk.QueueSyncs(requests...)
+			}
+			disk, requests = next, requests[:0]
+		}
+		requests = append(requests, disks.SyncRequest{Log: d.fp.Log(), Done: func(err error) {
+			if d.err = err; left.Add(-1) == 0 {
 				close(done)
 			}
-		})
+		}})
 	}
+	disk.QueueSyncs(requests...)
 	m.Tasks.Sleep(m.Context.Done(), done, 0)
 	return left.Load() == 0
 }

@@ -43,7 +43,7 @@ func newWorldOn(t *testing.T, fs vfs.FS) *world {
 	if err != nil {
 		t.Fatal(err)
 	}
-	values, _ := configs.Resolve(map[string]string{"node.id": "1", "process.roles": "broker"})
+	values, _ := configs.Resolve(map[string]string{"node.id": "1", "process.roles": "broker", "gregor.fsync.enable": "false"})
 	w.m = replica.New(replica.Options{Node: 1, FS: fs, Logs: logs, Clock: clock, Broker: values,
 		NewFetchers: func(h replica.Host) replica.Fetchers {
 			w.fetchers = New(h, 0)

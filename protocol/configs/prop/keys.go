@@ -103,6 +103,7 @@ var (
 	GregorFastFencingEnable                              = Bool{"gregor.fast.fencing.enable"}                                 // broker
 	GregorFormatClusterID                                = String{"gregor.format.cluster.id"}                                 // broker
 	GregorFormatScram                                    = Secret{"gregor.format.scram"}                                      // broker
+	GregorFsyncEnable                                    = Bool{"gregor.fsync.enable"}                                        // broker, topic
 	GregorGroupRebalanceHeartbeatIntervalMs              = Int{"gregor.group.rebalance.heartbeat.interval.ms"}                // broker
 	GregorHTTPListener                                   = String{"gregor.http.listener"}                                     // broker
 	GregorHTTPMetricsToken                               = Secret{"gregor.http.metrics.token"}                                // broker

@@ -1,0 +1,157 @@
+package disks
+
+import (
+	"errors"
+	"slices"
+	"sync"
+
+	"github.com/gregorbroker/gregor/storage/journal"
+	"github.com/gregorbroker/gregor/storage/partlog"
+)
+
+// writebackBytes is the growth after which a busy log's segment is written without waiting for the checkpoint. So neither a
+// checkpoint, a roll nor a truncation has much to write for one log.
+const writebackBytes = 512 << 10
+
+// SyncRequest asks that the batches which a log has now become durable.
+type SyncRequest struct {
+	Log *partlog.Log
+	// Done is called once, without a lock, unless the workers stop. The requests of one commit share a goroutine, so it
+	// must not wait. After partlog.ErrFileUnavailable the request may be repeated.
+	Done func(error)
+}
+
+// syncQueue has the requests that wait for the next commit of a disk's journal. One commit runs at a time, and takes all
+// that have arrived during the previous one. An idle disk has no goroutine.
+type syncQueue struct {
+	mu            sync.Mutex // only Journal's own lock is acquired while mu is held
+	waiting       []SyncRequest
+	committing    bool
+	checkpointing bool
+}
+
+// journaledRequest is a request whose tail is in the journal's frame.
+type journaledRequest struct {
+	SyncRequest
+	tail partlog.Tail
+}
+
+// QueueSyncs makes logs durable in the background. Small tails share a commit of the journal, and the other logs sync
+// their own files.
+func (d *Disk) QueueSyncs(requests ...SyncRequest) {
+	small := make([]SyncRequest, 0, 1)
+	for _, r := range requests {
+		if _, due := r.Log.FlushDue(); due || r.Log.Way() == partlog.BySync {
+			d.syncAlone(r)
+		} else {
+			small = append(small, r)
+		}
+	}
+	if len(small) == 0 {
+		return
+	}
+	q := &d.syncs
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.waiting = append(q.waiting, small...)
+	if !q.committing {
+		q.committing = true
+		d.workers.Schedule(d.commit)
+	}
+}
+
+func (d *Disk) syncAlone(r SyncRequest) { d.QueueFlush(func() { r.Done(r.Log.FlushIfDue()) }) }
+
+// commit writes one frame. It starts the next commit before it answers the requests, so that the disk is never idle for them.
+func (d *Disk) commit() {
+	q := &d.syncs
+	q.mu.Lock()
+	requests := q.waiting
+	q.waiting = make([]SyncRequest, 0, len(requests))
+	q.mu.Unlock()
+	added, durable, later := d.fillFrame(requests)
+	err := d.Journal.Commit()
+	q.mu.Lock()
+	q.waiting = slices.Insert(q.waiting, 0, later...)
+	if q.committing = len(q.waiting) > 0; q.committing {
+		d.workers.Schedule(d.commit)
+	}
+	if !q.checkpointing && !d.Journal.IsEmpty() {
+		q.checkpointing = true
+		d.workers.Schedule(d.checkpoint)
+	}
+	q.mu.Unlock()
+	for _, r := range durable {
+		r.Done(nil)
+	}
+	d.finish(added, err)
+}
+
+// fillFrame adds the tails of the requests to the journal's frame. `later` are those that must wait for the next frame.
+func (d *Disk) fillFrame(requests []SyncRequest) (added []journaledRequest, durable, later []SyncRequest) {
+	room := d.Journal.Room()
+	added = make([]journaledRequest, 0, len(requests))
+	for i, r := range requests {
+		tail, way := r.Log.Tail()
+		switch way {
+		case partlog.AlreadyDurable:
+			durable = append(durable, r)
+			continue
+		case partlog.Locked:
+			d.workers.Schedule(func() { d.QueueSyncs(r) }) // which waits for the lock
+			continue
+		case partlog.BySync:
+			d.syncAlone(r)
+			continue
+		}
+		fits := d.Journal.Fits(&tail, room)
+		isAdded := fits && d.Journal.Add(&tail) == nil
+		tail.Release()
+		switch {
+		case isAdded:
+			added = append(added, journaledRequest{r, tail})
+		case !fits && len(added) > 0:
+			return added, durable, requests[i:]
+		default: // the sync meets an error of the read again, if it lasts
+			d.syncAlone(r)
+		}
+	}
+	return added, durable, nil
+}
+
+// finish answers the requests of a frame. err is the result of its commit.
+func (d *Disk) finish(added []journaledRequest, err error) {
+	for i := range added {
+		r := &added[i]
+		switch {
+		case errors.Is(err, journal.ErrNoRoom):
+			d.syncAlone(r.SyncRequest)
+		case err != nil:
+			r.Done(err)
+		default:
+			r.tail.Confirm()
+			r.Done(nil)
+		}
+	}
+	for i := range added {
+		// Only a tail that passes a multiple of the size takes the log's lock once more.
+		if t := &added[i].tail; t.Position%writebackBytes+int64(t.Bytes) >= writebackBytes {
+			t.Log.StartWriteback()
+		}
+	}
+}
+
+// checkpoint frees the journal's files until they are empty.
+func (d *Disk) checkpoint() {
+	q := &d.syncs
+	for d.workers.PauseUntil(d.Journal.Full, journal.Interval) {
+		d.Journal.Checkpoint(d.workers.Pause)
+		q.mu.Lock()
+		isEmpty := d.Journal.IsEmpty()
+		q.checkpointing = !isEmpty
+		q.mu.Unlock()
+		if isEmpty {
+			return
+		}
+	}
+}

@@ -1,0 +1,104 @@
+package logdir
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+
+	"github.com/gregorbroker/gregor/internal/parallel"
+	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/journal"
+	"github.com/gregorbroker/gregor/storage/logdir/retired"
+	"github.com/gregorbroker/gregor/storage/partlog"
+)
+
+// parallelCheckpointSyncs leaves a disk room for the commits of its journal.
+const parallelCheckpointSyncs = 8
+
+// replayJournal completes the segments after a crash. It must run before the partitions are listed.
+func (s *Set) replayJournal(d *Dir) error {
+	warn := func(tp ids.TopicPartition, msg string, err error) {
+		if s.o.Env.Warn != nil {
+			s.o.Env.Warn(tp, msg, err)
+		}
+	}
+	return journal.Replay(journal.ReplayOptions{
+		FS: d.fs, Dir: d.Path, Parallel: s.o.Parallel,
+		SetAside: func(entries []journal.Entry) error {
+			path := d.newPath(entries[0].TP, retired.StraySuffix)
+			for _, e := range entries {
+				if err := partlog.KeepAside(d.fs, path, e.Place, e.Data); err != nil {
+					return err
+				}
+			}
+			warn(entries[0].TP, "another server has opened the log after a crash, and the log is missing records of the "+
+				"journal, which were set aside: if no other replica has them, read them with 'gregor dump'; then "+
+				"delete the directory", errors.New(path))
+			return nil
+		},
+		Warn: func(err error) {
+			warn(ids.TopicPartition{}, "the journal is damaged, so the latest records of some partitions may be "+
+				"missing on this broker: run 'gregor doctor', and check the disk", err)
+		},
+	})
+}
+
+// newJournal returns an empty journal. Its two files take at most half of the disk's reserve.
+func (s *Set) newJournal(d *Dir, diskBytes int64) *journal.Journal {
+	fileBytes := int64(journal.MaxFileBytes)
+	if diskBytes > 0 {
+		fileBytes = min(fileBytes, Reserve(diskBytes)/4)
+	}
+	return journal.New(journal.Options{
+		FS: d.fs, Dir: d.Path, FileBytes: fileBytes, OnFailure: func(err error) { s.FailDir(d, err) },
+		SyncLogs: func(logs []*partlog.Log) error {
+			logs = slices.DeleteFunc(logs, func(l *partlog.Log) bool { return !l.IsJournaled() })
+			return cmp.Or(d.syncLogs(logs, min(s.o.Parallel, parallelCheckpointSyncs)), d.Err())
+		},
+	})
+}
+
+// syncLogs makes the batches of logs durable in their own files. It changes the list.
+func (d *Dir) syncLogs(logs []*partlog.Log, atOnce int) error {
+	if len(logs) >= minTogether && d.fs.CanSyncAll(d.Path) {
+		if err := d.fs.SyncAll(); err != nil {
+			return err
+		}
+		logs = slices.DeleteFunc(logs, func(l *partlog.Log) bool { return d.fs.CanSyncAll(l.Dir()) }) // links remain
+	}
+	errs := make([]error, len(logs))
+	parallel.For(atOnce, len(logs), func(i int) { errs[i] = logs[i].SyncSegments() })
+	return errors.Join(errs...)
+}
+
+// syncLeaving syncs the logs whose folders are about to be renamed, because the journal applies only to a folder with its
+// partition's name. The topic may be undeleted.
+func (s *Set) syncLeaving(d *Dir, list []removal) error {
+	var logs []*partlog.Log
+	for _, r := range list {
+		if r.log == nil {
+			continue
+		}
+		if _, due := r.log.SyncDue(); due || r.log.IsJournaled() {
+			logs = append(logs, r.log)
+		}
+	}
+	return d.syncLogs(logs, s.o.Parallel)
+}
+
+// isSynced reports whether what an earlier process has written to a folder is durable. After a crash, one sync of the file
+// system replaces four for each partition.
+func (d *Dir) isSynced(path string) (bool, error) {
+	if !d.fs.CanSyncAll(path) {
+		return false, nil
+	}
+	err := d.fs.SyncAllOnce()
+	return err == nil, err
+}
+
+// closeJournals must run before the logs are closed, because a checkpoint assumes that a closed log was synced.
+func (s *Set) closeJournals() {
+	for _, d := range s.dirs {
+		d.Journal.Close()
+	}
+}

@@ -1,0 +1,11 @@
+//go:build !linux
+
+package vfs
+
+func openDirect(name string, flag int) (File, error) {
+	f, err := openFile(name, flag, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	return osFile{f}, nil
+}
