@@ -279,7 +279,7 @@ func TestSessionsOverTheWire(t *testing.T) {
 		if r := next(2); len(r.Topics) != 0 && version == 7 {
 			t.Fatalf("nothing has changed: %+v", r)
 		}
-		n.produceOne(c, 9, 1, "a", 1, testBatch(1, 1, batch.Options{}))
+		n.produceOne(c, 9, -1, "a", 1, testBatch(1, 1, batch.Options{}))
 		r3 := next(3)
 		if len(r3.Topics) != 1 || len(r3.Topics[0].Partitions) != 1 || r3.Topics[0].Partitions[0].Partition != 1 || len(r3.Topics[0].Partitions[0].RecordBatches) == 0 {
 			t.Fatalf("version %d: %+v", version, r3)

@@ -60,7 +60,7 @@ func newWorld(t *testing.T) *world {
 	if w.logs, err = logdir.Open(logdir.Options{FS: w.fs, Dirs: []string{"/data"}, Env: env, ClusterID: "c", NodeID: 1}); err != nil {
 		t.Fatal(err)
 	}
-	values, _ := configs.Resolve(map[string]string{"node.id": "1", "process.roles": "broker"})
+	values, _ := configs.Resolve(map[string]string{"node.id": "1", "process.roles": "broker", "gregor.fsync.enable": "false"})
 	w.replicas = replica.New(replica.Options{Node: 1, FS: w.fs, Logs: w.logs, Clock: clock, Broker: values})
 	b := Broker{Node: 1, Replicas: w.replicas, Image: w.replicas.Image, Config: w.live(values), Now: time.Now}
 	w.groups = NewGroups(GroupOptions{Broker: b, Logger: zap.NewNop()})

@@ -45,7 +45,7 @@ func compactedConfig(name string) []records.Record {
 // compacted. Close stops the cleaner.
 func TestManagerRunsTheCleaner(t *testing.T) {
 	w := newWorld(t)
-	values, err := configs.Resolve(map[string]string{"node.id": "1", "process.roles": "broker", "controller.listener.names": "C", "log.cleaner.backoff.ms": "1"})
+	values, err := configs.Resolve(map[string]string{"node.id": "1", "process.roles": "broker", "gregor.fsync.enable": "false", "controller.listener.names": "C", "log.cleaner.backoff.ms": "1"})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -37,7 +37,7 @@ var effects = map[string]effect{
 	"file.delete.delay.ms":                {value: "12", show: func(c *partlog.Config) any { return c.FileDeleteDelayMs }, want: int64(12)},
 	"flush.messages":                      {value: "13", show: func(c *partlog.Config) any { return c.FlushMessages }, want: int64(13)},
 	"flush.ms":                            {value: "14", show: func(c *partlog.Config) any { return c.FlushMs }, want: int64(14)},
-	"gregor.fsync.enable":                 {value: "false", show: func(c *partlog.Config) any { return c.Sync }, want: false},
+	"gregor.fsync.enable":                 {value: "true", show: func(c *partlog.Config) any { return c.Sync }, want: true},
 	"index.interval.bytes":                {value: "15", show: func(c *partlog.Config) any { return c.IndexIntervalBytes }, want: int32(15)},
 	"internal.segment.bytes":              {value: "1600", show: func(c *partlog.Config) any { return c.SegmentBytes }, want: int32(1600)},
 	"max.compaction.lag.ms":               {value: "17", show: func(c *partlog.Config) any { return c.MaxCompactionLagMs }, want: int64(17)},
@@ -157,7 +157,7 @@ func TestBrokerConfigsApplyToOpenLogs(t *testing.T) {
 	w.alter("own", "segment.ms", "5")
 	w.mustAppend(tp("plain", 0), 1)
 	w.mustAppend(tp("own", 0), 1)
-	v, err := configs.Resolve(map[string]string{"node.id": "1", "process.roles": "broker", "controller.listener.names": "C", "log.roll.ms": "7"})
+	v, err := configs.Resolve(map[string]string{"node.id": "1", "process.roles": "broker", "gregor.fsync.enable": "false", "controller.listener.names": "C", "log.roll.ms": "7"})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// syncGate counts the syncs of files and directories. While `held` is set, each sync of a log file in the directory `dir`
+// syncGate counts the syncs of files and directories. While `held` is set, each sync of records in the directory `dir`
 // waits for its result from the channel `results`.
 type syncGate struct {
 	vfs.FS
@@ -51,7 +51,8 @@ func (g *syncGate) SyncDir(name string) error {
 
 func (f gatedFile) Sync() error {
 	g := f.g
-	if g.syncs.Add(1); g.held.Load() && strings.HasPrefix(f.Name(), g.dir) && strings.HasSuffix(f.Name(), ".log") {
+	hasRecords := strings.HasSuffix(f.Name(), ".log") || strings.Contains(f.Name(), "/gregor-journal-")
+	if g.syncs.Add(1); g.held.Load() && strings.HasPrefix(f.Name(), g.dir) && hasRecords {
 		g.waiting.Add(1)
 		defer g.waiting.Add(-1)
 		if err := <-g.results; err != nil {

@@ -27,7 +27,7 @@ func TestProducerExpirationIsUpdated(t *testing.T) {
 		ms    string
 		known int
 	}{{"20000", 1}, {"10000", 0}} {
-		values, err := configs.Resolve(map[string]string{"node.id": "1", "process.roles": "broker", "controller.listener.names": "C", "producer.id.expiration.ms": c.ms})
+		values, err := configs.Resolve(map[string]string{"node.id": "1", "process.roles": "broker", "gregor.fsync.enable": "false", "controller.listener.names": "C", "producer.id.expiration.ms": c.ms})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -15,8 +15,8 @@
 // a flushed record: a torn tail, a missing or incomplete index, entries for unflushed records, or a checkpoint entry of a deleted
 // topic.
 //
-// A check needs little memory: it never keeps more than one batch, the indexes of one segment and the
-// producers of one partition.
+// A check needs little memory: it never keeps more than one batch, the indexes of one segment, the
+// producers of one partition, and the journal that a crash has left.
 package check
 
 import (
@@ -28,6 +28,7 @@ import (
 	"strconv"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/journal"
 	"github.com/gregorbroker/gregor/storage/logdir"
 	"github.com/gregorbroker/gregor/storage/logdir/retired"
 	"github.com/gregorbroker/gregor/storage/vfs"
@@ -82,7 +83,8 @@ type Options struct {
 // Dirs verifies the data directories of a node and calls report for every problem. The
 // error is ErrInUse, ErrLockUnknown or an I/O error.
 func Dirs(fsys vfs.FS, dirs []string, o Options, report func(Finding)) (Totals, error) {
-	c := &checker{fs: fsys, o: o, report: report, metas: map[string]logdir.MetaProperties{},
+	view := journal.NewView(fsys)
+	c := &checker{fs: view, view: view, o: o, report: report, metas: map[string]logdir.MetaProperties{},
 		seen: map[ids.TopicPartition]string{}, topics: map[string]topicAt{}, byID: map[ids.TopicID]topicAt{}}
 	for _, dir := range dirs {
 		if err := c.dir(filepath.Clean(dir)); err != nil {
@@ -95,6 +97,7 @@ func Dirs(fsys vfs.FS, dirs []string, o Options, report func(Finding)) (Totals, 
 // checker is the state of a check.
 type checker struct {
 	fs     vfs.FS
+	view   *journal.View // the same as fs
 	o      Options
 	report func(Finding)
 	total  Totals
@@ -152,6 +155,9 @@ func (c *checker) dir(dir string) error {
 		return err
 	}
 	defer lock.Close()
+	if err := c.journal(dir); err != nil {
+		return err
+	}
 	f := c.ownFiles(dir, names)
 	for _, e := range names {
 		if err := c.entry(dir, e, f); err != nil {
@@ -159,6 +165,22 @@ func (c *checker) dir(dir string) error {
 		}
 	}
 	f.leftOver()
+	return nil
+}
+
+// journal reports what a crash has left in the journal. The other checks see the segments with its records.
+func (c *checker) journal(dir string) error {
+	pending, err := c.view.Pending(dir)
+	if err != nil {
+		return err
+	}
+	for _, damage := range pending.Damage {
+		c.find(dir, -1, "%v: the latest records of some partitions may be lost, unless other replicas have them", damage)
+	}
+	if pending.Bytes > 0 {
+		c.repairable(dir, -1, "the journal has %d bytes of records that are not yet in their segments: start gregor "+
+			"and stop it cleanly before you move partitions by hand, or start another server here", pending.Bytes)
+	}
 	return nil
 }
 

@@ -11,6 +11,7 @@
 //	checkpoint.go  syncs the segments that a file names, and frees the file
 //	read.go        finds the entries that still apply
 //	replay.go      writes them to the segments
+//	view.go        shows the segments with them, to tools that change nothing
 //
 // This package starts no lasting goroutine. Package broker/replica/disks runs the commits and the checkpoints.
 //

@@ -118,44 +118,44 @@ func readFrame(f vfs.File, position int64) ([]byte, error) {
 	return frame, err
 }
 
-// Fate says what the entries of a segment mean for the files as they are now.
-type Fate uint8
+// entryFate says what the entries of a segment mean for the files as they are now.
+type entryFate uint8
 
 const (
-	Obsolete Fate = iota // the segment was synced, or removed on purpose
-	Applies              // the segment may lack the entries
-	Foreign              // another server has opened the log, and may have written other records
+	obsolete entryFate = iota // the segment was synced, or removed on purpose
+	applies                   // the segment may lack the entries
+	foreign                   // another server has opened the log, and may have written other records
 )
 
-// Path returns the name of the log file that an entry is a part of.
-func (e *Entry) Path(dir string) string {
+// path returns the name of the log file that an entry is a part of.
+func (e *Entry) path(dir string) string {
 	return dir + "/" + e.TP.String() + "/" + segment.FileName(e.Segment, segment.LogSuffix)
 }
 
-// Fate compares an entry with its log's folder.
-func (e *Entry) Fate(fsys vfs.FS, dir string) (Fate, error) {
+// fate compares an entry with its log's folder.
+func (e *Entry) fate(fsys vfs.FS, dir string) (entryFate, error) {
 	folder := dir + "/" + e.TP.String()
 	names, err := fsys.ReadDir(folder)
 	if errors.Is(err, fs.ErrNotExist) {
-		return Obsolete, nil
+		return obsolete, nil
 	}
 	if err != nil {
-		return Obsolete, err
+		return obsolete, err
 	}
 	token, segments := partlog.Inventory(names)
 	switch {
 	case !slices.Contains(segments, e.Segment):
-		return Obsolete, nil
+		return obsolete, nil
 	case token == e.Token && slices.Max(segments) == e.Segment:
-		return Applies, nil
+		return applies, nil
 	case token != 0:
-		return Obsolete, nil
+		return obsolete, nil
 	}
 	id, err := partlog.ReadMetadata(fsys, folder)
 	if err != nil || id != e.TopicID || id == (ids.TopicID{}) {
-		return Obsolete, err
+		return obsolete, err
 	}
-	return Foreign, nil
+	return foreign, nil
 }
 
 // joined returns the entries of a segment without overlaps, and with adjacent ones combined.
@@ -173,9 +173,9 @@ func joined(entries []Entry) (runs []Entry) {
 
 func (e *Entry) end() int64 { return e.Position + int64(len(e.Data)) }
 
-// Patches returns what must be written to a segment of the given size, for its entries that apply. An entry after the end of
+// patches returns what must be written to a segment of the given size, for its entries that apply. An entry after the end of
 // the file is left out, because the bytes before it are lost.
-func Patches(entries []Entry, size int64) []Entry {
+func patches(entries []Entry, size int64) []Entry {
 	runs := joined(entries)
 	for i := range runs {
 		if runs[i].Position > size {

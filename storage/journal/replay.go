@@ -18,7 +18,7 @@ type ReplayOptions struct {
 	FS       *vfs.Pool
 	Dir      string
 	Parallel int // the number of segments that are written at a time
-	// SetAside must durably keep entries of one segment whose fate is Foreign, and that the segment lacks.
+	// SetAside must durably keep entries that a segment lacks, after another server has opened its log.
 	SetAside func([]Entry) error
 	// Warn reports damage of the journal.
 	Warn func(error)
@@ -35,10 +35,10 @@ func Replay(o ReplayOptions) error {
 		o.Warn(damage)
 	}
 	errs := make([]error, len(c.Segments))
-	foreign := make([][]Entry, len(c.Segments))
-	parallel.For(o.Parallel, len(c.Segments), func(i int) { foreign[i], errs[i] = o.replaySegment(c.Segments[i]) })
+	unapplied := make([][]Entry, len(c.Segments))
+	parallel.For(o.Parallel, len(c.Segments), func(i int) { unapplied[i], errs[i] = o.replaySegment(c.Segments[i]) })
 	err = errors.Join(errs...)
-	for _, entries := range foreign {
+	for _, entries := range unapplied {
 		if err == nil && len(entries) > 0 {
 			err = o.SetAside(entries)
 		}
@@ -52,18 +52,18 @@ func Replay(o ReplayOptions) error {
 	return Remove(o.FS, o.Dir)
 }
 
-// replaySegment applies the entries of one segment. If their fate is Foreign, it returns those that the segment lacks.
+// replaySegment applies the entries of one segment. If their fate is foreign, it returns those that the segment lacks.
 func (o *ReplayOptions) replaySegment(entries []Entry) ([]Entry, error) {
-	fate, err := entries[0].Fate(o.FS, o.Dir)
-	if err != nil || fate == Obsolete {
+	fate, err := entries[0].fate(o.FS, o.Dir)
+	if err != nil || fate == obsolete {
 		return nil, err
 	}
-	f, err := o.FS.OpenFile(entries[0].Path(o.Dir), os.O_RDWR)
+	f, err := o.FS.OpenFile(entries[0].path(o.Dir), os.O_RDWR)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
-	if fate == Foreign {
+	if fate == foreign {
 		return lacking(f, joined(entries))
 	}
 	size, err := f.Size()
@@ -71,7 +71,7 @@ func (o *ReplayOptions) replaySegment(entries []Entry) ([]Entry, error) {
 		return nil, err
 	}
 	// Bytes that seem to be there are written too. After a failed sync they may be only in the page cache.
-	for _, e := range Patches(entries, size) {
+	for _, e := range patches(entries, size) {
 		if _, err := f.WriteAt(e.Data, e.Position); err != nil {
 			return nil, err
 		}

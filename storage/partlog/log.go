@@ -187,7 +187,6 @@ type unsaved struct {
 	recoveredMarkers bool
 	// journaled: the journal may have entries with the log's token for the active segment.
 	journaled bool
-	sealing   bool // a roll has begun, so the active segment must get no more entries
 }
 
 // TP returns the topic and partition.

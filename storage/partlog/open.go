@@ -302,8 +302,9 @@ func (o *opening) sortNames(names []vfs.Entry) (logs []ids.Offset, err error) {
 			l.dir.idKnown = id == l.topicID
 		case e.Name == truncationMark:
 			l.truncationUnsynced = true
-		case parseToken(e.Name) != 0:
-			l.token, l.journaled = parseToken(e.Name), o.Config.Sync // an undelete opens a log that this process has written
+		case parseToken(e.Name) != 0 && o.Config.Sync:
+			// Otherwise the token is removed. An undelete relies on that: the journal may still have entries of the log.
+			l.token = parseToken(e.Name)
 		case !ok:
 		case suffix == segment.LogSuffix:
 			logs = append(logs, base)

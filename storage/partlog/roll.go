@@ -45,8 +45,6 @@ func (l *Log) rollTo(base ids.Offset, cfg *Config, now int64) (*segment.Segment,
 	if err := l.syncTruncationToWrite(); err != nil {
 		return nil, err
 	}
-	l.sealing = true
-	defer func() { l.sealing = false }()
 	old := l.segs.active()
 	if old != nil {
 		if err := l.sealActive(old, base); err != nil {
@@ -90,10 +88,11 @@ func (l *Log) sealActive(old *segment.Segment, base ids.Offset) error {
 		}
 		return nil
 	}
+	old.Active = false // from now on the journal gets no entry for it
 	if err := l.saveBeforeRoll(old); err != nil {
+		old.Active = true
 		return l.failUnlessTemporary("roll", err)
 	}
-	old.Active = false
 	return l.producers.takeSnapshot(base)
 }
 

@@ -55,7 +55,7 @@ func (l *Log) way() Way {
 		return BySync // which returns the error
 	case l.durableEnd() >= l.end:
 		return AlreadyDurable
-	case l.token == 0 || l.syncedBytes == unknownBytes || l.sealing || l.truncationUnsynced || !l.segs.active().Loaded():
+	case l.token == 0 || l.syncedBytes == unknownBytes || l.truncationUnsynced || !l.segs.active().Active:
 		return BySync
 	case sizeOf(l.segs.active())-int64(l.syncedBytes) > maxTailBytes:
 		return BySync

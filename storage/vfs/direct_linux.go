@@ -12,7 +12,7 @@ import (
 type directFile struct{ osFile }
 
 func openDirect(name string, flag int) (File, error) {
-	f, err := openFile(name, flag|unix.O_DSYNC, 0o600)
+	f, err := openFile(name, flag|unix.O_DSYNC, 0o644)
 	if err != nil {
 		return nil, err
 	}

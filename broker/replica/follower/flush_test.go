@@ -164,3 +164,33 @@ func TestFollowerSyncsTruncationsInTheBackground(t *testing.T) {
 		})
 	}
 }
+
+// A replica that catches up syncs only when its position can commit records, or admit it to the ISR.
+func TestFollowerSyncsOnceItHasCaughtUp(t *testing.T) {
+	for highWatermark, syncs := range map[int64]int32{0: 1, 1: 1, 2: 0} {
+		synctest.Test(t, func(t *testing.T) {
+			w, g := gatedTopic(t, 1)
+			w.alter("t", "gregor.fsync.enable", "true")
+			f, resp := newFetcher(w.fetchers, 2), fetched(7, batchAt(0))
+			resp.Topics[0].Partitions[0].HighWatermark = highWatermark
+			w.m.Each(func(p *replica.Partition) bool {
+				f.add(p, 0)
+				return true
+			})
+			f.nextRequest(0)
+			g.held.Store(true)
+			if err := f.handle(resp); err != nil {
+				t.Fatal(err)
+			}
+			next := make(chan *kmsg.FetchRequest, 1)
+			go func() {
+				req, _ := f.nextRequest(0)
+				next <- req
+			}()
+			synctest.Wait()
+			if g.waiting.Load() != syncs || len(next) != int(1-syncs) {
+				t.Errorf("high watermark %d: %d syncs, %d requests", highWatermark, g.waiting.Load(), len(next))
+			}
+		})
+	}
+}

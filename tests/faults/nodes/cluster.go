@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"maps"
 	"net"
+	"strconv"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -61,9 +62,7 @@ func (r *run) properties() map[string]string {
 		props["group."+kind+".max.session.timeout.ms"] = ms(max(time.Minute, 2*r.session()))
 		props["group."+kind+".assignment.interval.ms"] = "0"
 	}
-	if r.size.on(flush) {
-		props["log.flush.interval.messages"] = "1"
-	}
+	props["gregor.fsync.enable"] = strconv.FormatBool(r.size.on(flush))
 	if !r.size.on(virtual) {
 		maps.Copy(props, r.shortTimeouts())
 	}

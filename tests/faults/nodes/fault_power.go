@@ -15,7 +15,7 @@ func powerOne(r *run, s step) error {
 	return inOrder(on(r.checked(r.cluster.PowerOff), s.node), r.goesOn(everything), on(r.cluster.Restart, s.node))
 }
 
-// powerAll needs flush.messages=1, with which nothing that was acknowledged may be lost.
+// powerAll needs fsync, with which nothing that was acknowledged may be lost.
 func powerAll(r *run, _ step) error {
 	return inOrder(on(r.checked(r.cluster.PowerOff), r.cluster.IDs()...), on(r.cluster.Restart, r.cluster.IDs()...))
 }
@@ -28,7 +28,7 @@ func powerAllAndWipe(r *run, s step) error {
 		on(r.cluster.Restart, others...), on(r.cluster.Restart, s.broker))
 }
 
-// powerAllUnflushed is a power loss of all nodes without flush.messages=1. Kafka lets each partition lose any end of its
+// powerAllUnflushed is a power loss of all nodes without fsync. Kafka lets each partition lose any end of its
 // log then, also of the internal topics: acknowledged records, commits and markers. Offsets are used again, and
 // transactions may be torn. So the clients end with the nodes, and only these promises are checked: the metadata is
 // complete, each log is a prefix of what the clients saw, the replicas become equal, and all partitions accept records.

@@ -20,7 +20,7 @@ const (
 	logDirs      size = "log-dirs"
 	split        size = "split"   // three more nodes are the controllers
 	memory       size = "memory"  // the data is in memory, and can lose power
-	flush        size = "flush"   // flush.messages=1 for all topics
+	flush        size = "flush"   // gregor.fsync.enable, which is on in production
 	compact      size = "compact" // the topic of the transactions is compacted too
 	useTLS       size = "tls"
 	login        size = "login"        // SCRAM and ACLs

@@ -18,11 +18,11 @@ import (
 	"github.com/gregorbroker/gregor/tests/rig"
 )
 
-// With flush.messages=1, all records that were acknowledged or consumed survive a power cut of all nodes.
+// With fsync, all records that were acknowledged or consumed survive a power cut of all nodes.
 func TestPowerOffUnderLoad(t *testing.T) {
 	t.Parallel()
 	c := start(t, gregor.ClusterOptions{Nodes: 3, InMemory: true, Properties: quickTimeouts,
-		Topics: []gregor.Topic{{Name: "orders", Partitions: 4, Configs: map[string]string{"flush.messages": "1"}}}})
+		Topics: []gregor.Topic{{Name: "orders", Partitions: 4, Configs: map[string]string{"gregor.fsync.enable": "true"}}}})
 	for _, id := range c.IDs() { // so that syncs are under way at the power cut
 		must(t, c.SlowDisk(gregor.Disk{Node: id, LogDir: 1}, time.Millisecond))
 	}
@@ -79,21 +79,19 @@ func TestPowerOffUnderLoad(t *testing.T) {
 	}
 }
 
-// A topic that asks for flushes makes the state of its transactions durable too: decisions, offsets and markers.
+// With fsync, the state of transactions is durable too: decisions, offsets and markers.
 func TestPowerOffDuringTransactions(t *testing.T) {
 	t.Parallel()
-	for _, x := range []struct {
-		nodes      int
-		key, value string
-	}{{1, "flush.messages", "1"}, {3, "flush.messages", "1"}, {1, "flush.messages", "1000"}, {1, "flush.ms", "3600000"}} {
-		t.Run(fmt.Sprint(x), func(t *testing.T) {
-			properties := map[string]string{"offsets.topic.num.partitions": "1", "transaction.state.log.num.partitions": "1"}
+	for _, nodes := range []int{1, 3} {
+		t.Run(fmt.Sprint(nodes), func(t *testing.T) {
+			properties := map[string]string{"gregor.fsync.enable": "true",
+				"offsets.topic.num.partitions": "1", "transaction.state.log.num.partitions": "1"}
 			maps.Copy(properties, quickTimeouts)
-			c, ctx := start(t, gregor.ClusterOptions{Nodes: x.nodes, InMemory: true, Properties: properties}), within(t, patience)
+			c, ctx := start(t, gregor.ClusterOptions{Nodes: nodes, InMemory: true, Properties: properties}), within(t, patience)
 			cl := connect(t, c.Addrs(), kgo.TransactionalID("x"))
-			id, epoch, err := cl.ProducerID(ctx) // the coordinator's topic is in use before a topic asks for flushes
+			id, epoch, err := cl.ProducerID(ctx)
 			must(t, err)
-			_, err = kadm.NewClient(cl).CreateTopic(ctx, 1, int16(x.nodes), map[string]*string{x.key: &x.value}, "orders")
+			_, err = kadm.NewClient(cl).CreateTopic(ctx, 1, int16(nodes), nil, "orders")
 			must(t, err)
 			must(t, cl.BeginTransaction())
 			produce(t, cl, 0, 1)

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/gregorbroker/gregor/storage/journal"
 	"github.com/gregorbroker/gregor/storage/vfs"
 	"github.com/gregorbroker/gregor/tools/cli/command"
 	"github.com/gregorbroker/gregor/tools/cli/dump"
@@ -32,7 +33,8 @@ func DumpCommand() *cobra.Command {
 		Short: "Dump log segments, indexes and snapshots",
 		Long: `Prints segments, indexes, snapshots, checkpoints and the other files of a data
 directory, Kafka's or gregor's, one entry per line. Nothing is written. Damaged files
-are printed as far as they can be read; the exit code is then 1.
+are printed as far as they can be read; the exit code is then 1. After a crash, a
+segment includes the records that only the journal of its directory has.
 
 In JSON (-o json) every line is one object with the members "file" and "kind".
 Keys and values that are not text have the name's ending Base64.
@@ -81,7 +83,7 @@ func (f dumpFlags) run(cmd *cobra.Command, paths []string) error {
 	if runtime.GOOS == "windows" {
 		paths = expandWildcards(paths)
 	}
-	damaged, err := dump.Run(vfs.OS, paths, o, cmd.OutOrStdout())
+	damaged, err := dump.Run(journal.NewView(vfs.OS), paths, o, cmd.OutOrStdout())
 	if err == nil && damaged > 0 {
 		err = fmt.Errorf("%d damaged places; the lines with damage describe them", damaged)
 	}

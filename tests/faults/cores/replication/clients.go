@@ -152,7 +152,7 @@ func (s *simulation) append(to *node, id partitionID, data []byte, o replica.App
 		}
 		arrived := s.now
 		to.append(part, slices.Clone(data), o, func(r replica.AppendResult) {
-			if o.Acks == 1 && s.now > arrived && !s.plan.flushed {
+			if o.Acks == 1 && s.now > arrived && !s.plan.byCount {
 				s.hit(HeldWrite)
 			}
 			if r.Err == nil && !to.replicas.HasLease() {

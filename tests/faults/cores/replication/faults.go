@@ -106,7 +106,10 @@ func (s *simulation) createTopics() {
 		x := kmsg.NewCreateTopicsRequestTopic()
 		x.Topic, x.NumPartitions, x.ReplicationFactor = name, int32(s.plan.parts), 3
 		x.Configs = []kmsg.CreateTopicsRequestTopicConfig{{Name: "internal.segment.bytes", Value: &s.plan.segmentBytes}, {Name: "index.interval.bytes", Value: &s.plan.indexEvery}}
-		if s.plan.flushed {
+		if s.plan.byCount || !s.plan.flushed {
+			x.Configs = append(x.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: "gregor.fsync.enable", Value: kmsg.StringPtr("false")})
+		}
+		if s.plan.byCount {
 			x.Configs = append(x.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: "flush.messages", Value: kmsg.StringPtr("1")})
 		}
 		if s.cfg.Tiered {
@@ -277,7 +280,7 @@ func (s *simulation) stop(n *node) {
 // cutPower ends a process and loses unsynced data. It does nothing unless another replica is complete.
 // Afterwards no process is killed until the broker is in sync again, so that other replicas still have
 // the committed records. The function blackout makes all brokers fail at the same time.
-// None of this applies if brokers flush each record.
+// None of this applies if records count only on the disks.
 func (s *simulation) cutPower(n *node) {
 	if !n.up() || !s.plan.flushed && !s.othersAreComplete(n) {
 		return

@@ -5,7 +5,7 @@ import (
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
-// With flush.messages=1 there is one more invariant: after a power cut, each member of the ISR and the ELR has all committed
+// With fsync, or with flush.messages=1, there is one more invariant: after a power cut, each member of the ISR and the ELR has all committed
 // batches, and so all that were acknowledged or consumed. The election after a power cut does not show this, because a
 // single complete replica is enough for it.
 

@@ -29,7 +29,7 @@ import (
 //     repeated marker has the same result.
 //
 // The file isr_invariants.go contains the invariants of the ISR and of the partition's epochs, flushed.go
-// that of flush.messages=1, power_cuts.go that of truncations, session_invariants.go those of sessions and leases, and
+// that of fsync, power_cuts.go that of truncations, session_invariants.go those of sessions and leases, and
 // replaced_leaders.go that of a leader with a successor.
 type checker struct {
 	s            *simulation

@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -144,16 +145,49 @@ func allowedWhileSteppingDown(operation string) mutant.Mutant {
 		New:  "	return allowed[op][s] || MUTANT && s == SteppingDown && op == " + operation}}}
 }
 
+// durabilityMutants lose or change records in a power cut of a cluster with the default settings.
+var durabilityMutants = []mutant.Mutant{
+	{Name: "a leader commits what is not on its disk", Edits: []mutant.Edit{{
+		File: "broker/replica/high_watermark.go",
+		Old:  "	if c.syncDue {\n",
+		New:  "	if c.syncDue && !MUTANT {\n"}}},
+	{Name: "a follower that has caught up does not sync", Edits: []mutant.Edit{{
+		File: "broker/replica/follower/flush.go",
+		Old:  "	return due && fp.at.Offset >= fp.leaderHighWatermark",
+		New:  "	return due && fp.at.Offset >= fp.leaderHighWatermark && !(MUTANT && fp.at.Offset == fp.leaderHighWatermark)"}}},
+	{Name: "a frame of the journal is not synced", Edits: []mutant.Edit{{
+		File: "storage/journal/journal.go",
+		Old:  "	return f.Sync()\n",
+		New:  "	if MUTANT {\n		return nil\n	}\n	return f.Sync()\n"}}},
+	{Name: "a checkpoint of the journal syncs no segment", Edits: []mutant.Edit{{
+		File: "storage/journal/checkpoint.go",
+		Old:  "	err := j.o.SyncLogs(logs)\n",
+		New:  "	if MUTANT {\n		logs = nil\n	}\n	err := j.o.SyncLogs(logs)\n"}}},
+	{Name: "a roll leaves records in the journal", Edits: []mutant.Edit{{
+		File: "storage/partlog/roll.go",
+		Old:  "|| journaled {",
+		New:  "|| journaled && !MUTANT {"}}},
+	{Name: "the journal is replayed after a truncation", Edits: []mutant.Edit{{
+		File: "storage/partlog/token.go",
+		Old:  "	if l.token == 0 {\n",
+		New:  "	if l.token == 0 || MUTANT {\n"}}},
+}
+
 // TestMutantsAreFound proves that random seeds find each mutant.
 func TestMutantsAreFound(t *testing.T) {
-	mutant.SkipUnlessAsked(t, "../../../..", mutants)
-	binary, err := mutant.Build(t.TempDir(), "../../../..", "tests/faults/cores/replication", mutants)
+	all := slices.Concat(mutants, durabilityMutants)
+	mutant.SkipUnlessAsked(t, "../../../..", all)
+	binary, err := mutant.Build(t.TempDir(), "../../../..", "tests/faults/cores/replication", all)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, m := range mutants {
+	for i, m := range all {
 		t.Run(m.Name, func(t *testing.T) {
-			out, failed, err := mutant.Run(binary, m.Name, "-test.run=^TestReplicationSurvivesFaults$", "-until-failure", "-seeds=0")
+			test := "TestReplicationSurvivesFaults"
+			if i >= len(mutants) {
+				test = "TestSyncedLogsSurviveFaults"
+			}
+			out, failed, err := mutant.Run(binary, m.Name, "-test.run=^"+test+"$", "-until-failure", "-seeds=0")
 			_, found, isViolation := strings.Cut(out, ": seed ")
 			if err != nil || !failed || !isViolation {
 				t.Fatalf("not found: %v", err)

@@ -29,8 +29,11 @@ type plan struct {
 	transactions, deletions, compaction bool
 	// plainAcks is the setting of a producer without idempotence: -1, 1, or 0 if there is none.
 	plainAcks int16
-	// flushed means that brokers flush each record before they acknowledge it. Then any number of brokers may lose power.
+	// flushed means that a record counts only on the disks, as by default. Then any number of brokers may lose power.
+	// Otherwise gregor.fsync.enable is false, and only replication keeps records.
 	flushed bool
+	// byCount means that flush.messages=1 is the cause of that.
+	byCount bool
 	// upgrade means that the cluster has no eligible leader replicas (KIP-966) at first, and gets them during the run.
 	upgrade bool
 	// combined means that the first three brokers are also the voters of a real quorum.
@@ -94,6 +97,9 @@ func (s *simulation) drawPlan() {
 	if s.cfg.Script == nil { // the scripts expect that the cluster reacts within seconds
 		s.drawSizes()
 		themes[s.cfg.Seed%uint64(len(themes))](s, p)
+		if p.flushed {
+			onlyPowerLosesRecords(p)
+		}
 	}
 	for i := range p.parts {
 		p.tps = append(p.tps, ids.TopicPartition{Topic: "topic0", Partition: int32(i)})
@@ -154,9 +160,14 @@ func manyFaults(s *simulation, p *plan) {
 
 func flushedLogs(s *simulation, p *plan) {
 	manyFaults(s, p)
-	p.flushed, p.powerCuts = true, true
-	p.writeBacks = false                                    // they would hide a missing flush
-	p.badDisks, p.lostDisks, p.damage = false, false, false // these faults lose flushed records
+	p.flushed, p.byCount = true, !s.cfg.Flushed
+	p.writeBacks = false // they would hide a missing flush
+}
+
+// onlyPowerLosesRecords replaces the faults that lose records on a disk by power cuts.
+func onlyPowerLosesRecords(p *plan) {
+	p.powerCuts = true
+	p.badDisks, p.lostDisks, p.damage = false, false, false
 }
 
 func upgradeToELR(s *simulation, p *plan) {

@@ -121,7 +121,7 @@ func TestCase4AllReplicasLosePower(t *testing.T) {
 	})
 }
 
-// TestPowerCutsOfAllBrokersWithFlushes: with flush.messages=1 all brokers lose power at once, while flushes are under way.
+// TestPowerCutsOfAllBrokersWithFlushes: with the default settings all brokers lose power at once, while syncs are under way.
 // The invariant is in flushed.go.
 func TestPowerCutsOfAllBrokersWithFlushes(t *testing.T) {
 	t.Parallel()

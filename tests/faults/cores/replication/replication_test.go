@@ -112,3 +112,26 @@ func TestTieredLogsSurviveFaults(t *testing.T) {
 		t.Error("no follower has needed remote storage")
 	}
 }
+
+// TestSyncedLogsSurviveFaults runs half as many seeds with the default durability. Each broker must then keep every
+// committed batch through a power cut, and all may lose power at once. Every fifth seed has tiered topics.
+func TestSyncedLogsSurviveFaults(t *testing.T) {
+	from, to := *after+1, *after+testseed.Count(cmp.Or(*seeds, enough)/2)
+	var log func(string)
+	if *seed != 0 {
+		from, to, log = *seed, *seed, func(s string) { t.Log(s) }
+	}
+	var next atomic.Uint64
+	next.Store(from - 1)
+	var workers sync.WaitGroup
+	for range runtime.GOMAXPROCS(0) {
+		workers.Go(func() {
+			for s := next.Add(1); s <= to && !(*first && t.Failed()); s = next.Add(1) {
+				if _, err := Run(Config{Seed: s, Flushed: true, Tiered: s%5 == 0, Log: log}); err != nil {
+					t.Error(err)
+				}
+			}
+		})
+	}
+	workers.Wait()
+}

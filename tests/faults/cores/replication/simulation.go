@@ -30,7 +30,7 @@ type Config struct {
 	Transactions bool
 	// Tiered gives the topics remote storage, and a short local retention.
 	Tiered bool
-	// Flushed gives the topics of a script flush.messages=1.
+	// Flushed gives the topics the default durability, and lets all brokers lose power at once.
 	Flushed bool
 	// WithoutELR turns eligible leader replicas off.
 	WithoutELR bool
