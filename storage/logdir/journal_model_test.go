@@ -185,11 +185,15 @@ func (m *journalModel) inspect() {
 }
 
 func (m *journalModel) start() {
+	// A second power cut during the recovery of a log may turn records that were never durable into a hole.
+	recovers := false
 	m.s = m.open(beforeSyncs{m.mem, func() {
-		if m.rnd.IntN(8) == 0 {
+		if m.rnd.IntN(8) == 0 && !recovers {
 			m.inspect()
 		}
 	}})
+	recovers = true
+	defer func() { recovers = false }()
 	for _, l := range m.logs {
 		var got []uint32
 		l.log, l.dir, got = m.recover(m.s, l)

@@ -148,7 +148,12 @@ func (d *detached) rename() error {
 			return err
 		}
 	}
-	for _, base := range d.bases {
+	for i, base := range d.bases {
+		if i > 0 && d.unflushed { // if only a later rename survived a power cut, the recovery would end the log at that gap
+			if err := d.dir.FS.SyncDir(d.dir.Path); err != nil && !vfs.Unavailable(err) {
+				return err
+			}
+		}
 		if err := segment.MarkDeleted(&d.dir, base, d.why); err != nil {
 			return err
 		}
