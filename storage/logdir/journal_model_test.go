@@ -138,7 +138,7 @@ func (m *journalModel) must(err error) {
 }
 
 func (m *journalModel) open(fsys vfs.FS) *Set {
-	s, err := Open(Options{FS: fsys, Dirs: []string{"/a", "/b"}, Parallel: 1,
+	s, err := Open(Options{FS: fsys, Dirs: []string{"/a", "/b"}, Parallel: 1, Random: rand.NewChaCha8([32]byte{byte(m.rnd.Int()), byte(m.rnd.Int()), byte(m.serial)}),
 		Env: &partlog.Env{Clock: func() int64 { return 1 }, ProducerExpirationMs: 1 << 40, Random: m.rnd.Int64N}})
 	m.must(err)
 	if offline := s.OfflineDirs(); len(offline) > 0 {

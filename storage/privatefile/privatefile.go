@@ -60,7 +60,7 @@ const (
 // Names has all private files.
 var Names = [...][]string{
 	LogDirectory: {DeletedReplicas, LostRecords, RemoteSegments, RemoteStore, RemoteCompared, Journal0, Journal1},
-	Partition:    {SegmentList, SegmentListV1, RecentBatches, TruncationMark},
+	Partition:    {SegmentList, SegmentListV1, RecentBatches, TruncationMark, JournalTokenPrefix},
 	MetadataLog:  {HighWatermark, LastCommitted, RestrictionsEnforced},
 	Transient:    {Probe, MetadataProbe},
 }

@@ -38,8 +38,8 @@ batch, index, snapshot and checkpoint, and what they say of each other. Nothing 
 written. A directory that a server uses is refused. Run it as the user that owns the
 directories. Each finding names the file, the position and the problem.
 
-After a power cut, the unflushed ends of the logs are reported as damage too. Remove
-nothing then: start the node, which copies these records from the leaders.
+After a power cut, it sees the logs as the next start will: with the records of the
+journal. Remove nothing then, and start the node.
 
 With --store it compares the objects of tiered storage with the metadata of a
 running cluster. These are its findings; the last two leave the exit code at 0.
