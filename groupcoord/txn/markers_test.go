@@ -32,12 +32,13 @@ func (oneProducerID) Next(done func(int64, error)) { done(7, nil) }
 type testTransactions struct {
 	*Service
 	t       *testing.T
+	log     *runtimetest.Log
 	markers sentMarkers
 }
 
 func newTestTransactions(t *testing.T) *testTransactions {
 	log := &runtimetest.Log{}
-	c := &testTransactions{t: t}
+	c := &testTransactions{t: t, log: log}
 	c.Service = New(Options{Config: Config{IDExpiration: 1 << 40, IDExpirationCheck: 1 << 40, CommitTimeout: 5000, LoadBufferBytes: 1 << 20},
 		Log: log, Clock: runtime.SystemClock{}, Logger: zap.NewNop(), IDs: oneProducerID{}, Markers: &c.markers,
 		Partitions: func() int32 { return 1 }, Version: func() int16 { return 0 }})
@@ -185,6 +186,30 @@ func TestRequestOfABrokerDuringACompletion(t *testing.T) {
 			if code := <-answers; code != x.code {
 				t.Errorf("%s: error %d, want %d", x.what, code, x.code)
 			}
+		}
+	})
+}
+
+// The completion of a transaction and the beginning of the next one wait for the same sync.
+func TestNextTransactionBeginsBeforeTheCompletionIsCommitted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newTestTransactions(t)
+		defer c.Close()
+		c.o.Config.CompletionWait = 100
+		c.transaction(true)
+		var answered atomic.Bool
+		c.AddPartitions(Addition{TransactionalID: "x", Producer: txnstate.Producer{ID: 7}, Partitions: []ids.TopicPartition{{Topic: "t"}}},
+			func(code int16) { answered.Store(code == 0) })
+		synctest.Wait()
+		c.log.Hold = true
+		c.markers.done[0]()
+		synctest.Wait()
+		if answered.Load() {
+			t.Fatal("the partition was added before its record was committed")
+		}
+		c.log.Commit(0)
+		if synctest.Wait(); !answered.Load() {
+			t.Error("the next transaction needs a second commit")
 		}
 	})
 }

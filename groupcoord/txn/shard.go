@@ -100,6 +100,9 @@ func (sh *shard) complete(m *txnstate.Markers) {
 			return runtime.Outcome{}
 		}
 		d := now.store.Complete(m, txnstate.Context{Now: at, Version: sh.s.o.Version(), FreshID: -1})
+		// The next transaction's first record follows this one in the log, so both can share one sync. If this
+		// append fails, the operations wait again.
+		now.release(m.TransactionalID)
 		return runtime.Outcome{Records: d.Records, Done: func(_ int64, err error) {
 			if err != nil && !errors.Is(err, runtime.ErrCommitTimeout) && !errors.Is(err, runtime.ErrNotCoordinator) {
 				sh.s.o.Logger.Warn("could not complete a transaction, trying again", zap.String("transactional_id", m.TransactionalID), zap.Error(err))
