@@ -53,10 +53,10 @@ func makeDurable(d *Dir, logs ...*partlog.Log) error {
 
 func noPause(time.Duration) bool { return true }
 
-// checksums returns the CRC of the batch at each offset, with zeros before the start. Each batch has one record.
-func checksums(l *partlog.Log) ([]uint32, error) {
-	sums := make([]uint32, l.StartOffset())
-	for off := l.StartOffset(); off < l.EndOffset(); {
+// checksums returns the CRC of the batch at each offset, with zeros before `start`. Each batch has one record.
+func checksums(l *partlog.Log, start int) ([]uint32, error) {
+	sums := make([]uint32, start)
+	for off := ids.Offset(start); off < l.EndOffset(); {
 		s, err := l.Read(off, 1<<20, l.EndOffset(), true)
 		if err != nil {
 			return nil, err
@@ -155,9 +155,10 @@ func (m *journalModel) recover(s *Set, want *modelLog) (*partlog.Log, *Dir, []ui
 	}
 	l, d, err := s.OpenPartition(want.tp, want.id, named, &m.cfg)
 	m.must(err)
-	got, err := checksums(l)
+	// A power cut may bring back some of the segments that retention has removed, with gaps between them.
+	start := max(int(l.StartOffset()), min(want.start, int(l.EndOffset())))
+	got, err := checksums(l, start)
 	m.must(err)
-	start := int(l.StartOffset())
 	isPrefix := func(of []uint32) bool {
 		return len(got) <= len(of) && slices.Equal(got[start:], of[start:len(got)])
 	}
@@ -197,10 +198,8 @@ func (m *journalModel) start() {
 	for _, l := range m.logs {
 		var got []uint32
 		l.log, l.dir, got = m.recover(m.s, l)
-		l.start = int(l.log.StartOffset())
-		if l.former = append(l.former, l.batches); len(l.batches) >= l.start {
-			copy(got, l.batches[:l.start]) // retention may be undone
-		}
+		l.start = max(int(l.log.StartOffset()), min(l.start, len(got)))
+		l.former = append(l.former, l.batches)
 		l.batches, l.durable = got, min(l.durable, len(got))
 	}
 }
@@ -271,7 +270,7 @@ func (m *journalModel) recreate(l *modelLog) {
 }
 
 func (m *journalModel) move(l *modelLog) {
-	if l.log.StartOffset() > 0 || l.log.EndOffset() == 0 {
+	if l.start > 0 || l.log.EndOffset() == 0 {
 		return
 	}
 	to := m.s.AllDirs()[0]
