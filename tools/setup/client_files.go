@@ -65,6 +65,8 @@ func librdkafkaFile(c Cluster, port Port, l login, _ string) file {
 		bootstrapServers(c, port),
 		comment("Without this key, a producer's retry can store a record twice. Consumers ignore it."),
 		set("enable.idempotence", true),
+		comment("Without this key, a consumer accepts records that were damaged on their way. Producers ignore it."),
+		set("check.crcs", true),
 	}
 	if !c.Secure {
 		return f
