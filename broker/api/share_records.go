@@ -210,8 +210,9 @@ func (p *sharePart) read(from, to ids.Offset) (r sharegroup.LogPart, err error) 
 	}
 	p.release()
 	p.batches, p.ends, p.jobs.parts = p.batches[:0], p.ends[:0], p.jobs.parts[:0]
-	p.options.From = from
-	p.res, err = p.replica.Read(p.options)
+	o := p.options
+	o.From, o.Enough = from, to
+	p.res, err = p.replica.Read(o)
 	r.LogStart, r.Schedule = p.res.LogStart, p.jobs.schedule
 	if errors.Is(err, partlog.ErrOffsetOutOfRange) {
 		return r, nil

@@ -196,7 +196,7 @@ type scanner struct {
 // scan is a scanFunc. It stops at an error, and for read_committed at the first open transaction.
 func (s *scanner) scan(from, to ids.Offset, yield func(span)) {
 	for from < to && s.steps > 0 {
-		s.options.From = from
+		s.options.From, s.options.Enough = from, to
 		res, err := s.partition.Read(s.options)
 		if err != nil {
 			return

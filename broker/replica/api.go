@@ -130,6 +130,8 @@ type ReadOptions struct {
 	Isolation Isolation
 	// MinOneBatch allows the first batch to exceed MaxBytes. The batch is then returned completely.
 	MinOneBatch bool
+	// Enough lets the read end soon after this offset, unless it is 0. See partlog.Query.
+	Enough ids.Offset
 	// CurrentEpoch is the leader epoch that the reader knows; NoEpoch = not checked
 	// (KIP-320).
 	CurrentEpoch ids.LeaderEpoch

@@ -19,7 +19,7 @@ type coldReads struct {
 
 // read sets res.Slice, or reports that it has left out cold records.
 func (c *coldReads) read(log *partlog.Log, o *ReadOptions, res *ReadResult) (cold bool, err error) {
-	q := partlog.Query{Log: log, From: o.Start(), Limit: o.end(res.Limit), MaxBytes: o.MaxBytes, MinOneBatch: o.MinOneBatch}
+	q := partlog.Query{Log: log, From: o.Start(), Limit: o.end(res.Limit), MaxBytes: o.MaxBytes, MinOneBatch: o.MinOneBatch, Enough: o.Enough}
 	if !o.SkipCold || q.From >= q.Limit {
 		res.Slice, err = q.Read()
 		return false, err

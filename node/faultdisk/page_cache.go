@@ -120,3 +120,10 @@ func (f *file) Cached(off, n int64) int64 {
 	})
 	return cached
 }
+
+func (f *file) IsResident(off, n int64) bool {
+	if f.cache() == nil {
+		return f.f.IsResident(off, n)
+	}
+	return f.Cached(off, n) == n
+}

@@ -108,6 +108,9 @@ type RegionOwner interface {
 	// ReadFailed is called if the file cannot be read, before the connection is closed. It never gets an error of the
 	// socket. The error is io.ErrUnexpectedEOF if the file ends within the region. ReadFailed may block.
 	ReadFailed(error)
+	// VerifyPart verifies the batches that overlap n bytes at pos, among those in [start, end) of the file. It returns the
+	// range of these batches. It is called if a reply is sent late, and may block.
+	VerifyPart(f io.ReaderAt, start, end, pos, n int64) (from, to int64, err error)
 }
 
 // Region is a part of a file that a reply contains. On Linux it is sent with sendfile if

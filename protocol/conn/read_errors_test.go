@@ -19,6 +19,10 @@ type regionEvents chan error
 
 func (e regionEvents) ReadFailed(err error) { e <- err }
 
+func (regionEvents) VerifyPart(_ io.ReaderAt, start, end, _, _ int64) (from, to int64, err error) {
+	return start, end, nil
+}
+
 // requestRegion asks a new server for the first n bytes of a file, and returns the client's connection.
 func requestRegion(t *testing.T, f RegionFile, n int, encrypted bool) (net.Conn, regionEvents) {
 	events := make(regionEvents, 1)

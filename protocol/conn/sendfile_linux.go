@@ -134,7 +134,10 @@ func (w *rawWriter) sendNext(fd int) error {
 		w.bufs = skip(w.bufs, n)
 		return nil
 	}
-	size := min(w.left, maxSend)
+	size, err := w.conn.out.verified.sendable(w.off, min(w.left, maxSend))
+	if err != nil {
+		return err
+	}
 	call := netpoll.Begin(uintptr(w.file), size)
 	n, err := unix.Sendfile(fd, w.file, &w.off, size)
 	call.End()
@@ -238,8 +241,9 @@ func (w *rawWriter) sendFile(c *Conn, r Region) (unsent int, err error) {
 	w.file, w.off, w.left = int(r.File.Fd()), r.Off, r.Len
 	err = w.run(c, true)
 	unsent, w.left = w.left, 0
+	_, unverified := errors.AsType[*readError](w.err)
 	switch {
-	case w.err == nil: // any error is that of the wait for the socket
+	case w.err == nil || unverified: // the error is not that of sendfile
 		return unsent, err
 	case isUnsupported(w.err):
 		fallback.Record("records are copied to clients, which costs CPU time", w.err,

@@ -36,7 +36,7 @@ func TestSlowSendfileHandsOffTheNetwork(t *testing.T) {
 	}
 	defer f.Close()
 	const calls = 10
-	w := rawWriter{file: int(f.Fd())}
+	w := rawWriter{file: int(f.Fd()), conn: new(Conn)}
 	slow := netpoll.Begin(f.Fd(), 1)
 	time.Sleep(time.Millisecond) // like a read that waits for the disk
 	slow.End()

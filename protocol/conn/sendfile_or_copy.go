@@ -3,6 +3,7 @@ package conn
 import (
 	"errors"
 	"fmt"
+	"time"
 )
 
 // A region is a part of a file that a reply contains. Regions of up to copyBelow bytes are copied and
@@ -47,7 +48,9 @@ func reportReadError(err error) {
 
 // region adds r to the reply. A large region is written with sendfile or from its memory, and a small region is copied to
 // o.store.
-func (o *output) region(c *Conn, r Region) error {
+func (o *output) region(c *Conn, r Region, replied time.Time) error {
+	o.verified = wholeRegion(r, replied)
+	defer func() { o.verified = verifiedPart{} }() // an idle connection must not keep a segment in memory
 	memory, inMemory := r.File.(memoryFile)
 	if r.Len <= copyBelow || c.raw == nil || !inMemory && r.File.Fd() == noFd {
 		return o.copyRegion(c, r)
@@ -88,7 +91,10 @@ func (s *Server) pieceSize() int {
 func (o *output) copyRegion(c *Conn, r Region) error {
 	for off := 0; off < r.Len; {
 		piece := c.srv.pieceSize()
-		n := min(r.Len-off, piece)
+		n, err := o.verified.sendable(r.Off+int64(off), min(r.Len-off, piece))
+		if err != nil {
+			return err
+		}
 		b := takeBlock(n)
 		o.copies, o.copied = append(o.copies, b), o.copied+n
 		c.srv.copied.Add(int64(n))

@@ -13,14 +13,15 @@ const maxBatch = 64
 // output is the write side of a connection. Only the goroutine that has set Conn.writing
 // uses it.
 type output struct {
-	batch  []*Call
-	began  time.Time   // when the write of the current batch began
-	store  [][]byte    // pieces for the next writev
-	vec    net.Buffers // the argument of writev; it is a field, because a local variable would be allocated for each call
-	copies []*block    // memory with the copies of regions; the field store refers to it
-	copied int         // total size of these copies in bytes
-	raw    rawWriter
-	one    [1][]byte // the argument of raw.try for encrypted records
+	batch    []*Call
+	began    time.Time   // when the write of the current batch began
+	store    [][]byte    // pieces for the next writev
+	vec      net.Buffers // the argument of writev; it is a field, because a local variable would be allocated for each call
+	copies   []*block    // memory with the copies of regions; the field store refers to it
+	copied   int         // total size of these copies in bytes
+	raw      rawWriter
+	verified verifiedPart // of the region that is being written
+	one      [1][]byte    // the argument of raw.try for encrypted records
 }
 
 // flush writes the replies at the head of the queue. It stops at the first call that has no reply yet.
@@ -177,7 +178,7 @@ func (o *output) gather(c *Conn, batch []*Call) error {
 				o.store = append(o.store, head[at:r.At])
 				at = r.At
 			}
-			if err := o.region(c, r); err != nil {
+			if err := o.region(c, r, call.replied); err != nil {
 				return err
 			}
 		}

@@ -191,7 +191,7 @@ func (l *Log) checkTxnIndex(s *segment.Segment) (read int64, err error) {
 	defer p.file.Release()
 	switch err = p.replay(); {
 	case err == nil:
-		err = p.verify(p.size)
+		err = p.verify(0, p.size)
 		read = p.size
 	case !indexMayBeWrong(err) && !errors.Is(err, errCompacted):
 		return 0, err

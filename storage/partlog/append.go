@@ -240,6 +240,7 @@ func (l *Log) store(buf []byte, hs []segment.Header, info *AppendInfo, cfg *Conf
 	if err != nil {
 		return err
 	}
+	fileSize := s.FileSize()
 	err = s.Append(buf)
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -249,6 +250,7 @@ func (l *Log) store(buf []byte, hs []segment.Header, info *AppendInfo, cfg *Conf
 		}
 		return l.fail("append", err)
 	}
+	l.recordWrite(s, len(buf), fileSize)
 	return l.addBatches(s, buf, hs, info, cfg, pb)
 }
 

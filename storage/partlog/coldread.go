@@ -18,6 +18,9 @@ type Query struct {
 	From, Limit ids.Offset
 	MaxBytes    int
 	MinOneBatch bool
+	// Enough is an offset from which on the reader may not use the records, or 0. The slice may then end soon after it,
+	// which saves their verification.
+	Enough ids.Offset
 	// Reservation keeps what the query reads from the disk in the page cache. It may be nil.
 	Reservation *vfs.Reservation
 
@@ -72,11 +75,37 @@ func (q *Query) locateCached() (reading, error) {
 // searchMargin is the number of bytes that a search usually reads beyond MaxBytes, before and after the slice.
 const searchMargin = 16 << 10
 
+// searchRecent is search for records that are usually cached. It waits for the disk if they are not.
+func (r *reading) searchRecent(q *Query) error {
+	r.checkedEnd = min(min(r.seek+r.maxBytes, r.end)+searchMargin, r.size)
+	if r.evicted = r.seek < r.checkedEnd && !r.file.IsResident(r.seek, r.checkedEnd-r.seek); r.evicted {
+		r.log.markUnverified(r.seg, r.seek)
+	}
+	if r.evicted || r.checkedEnd >= r.end {
+		return r.search(q)
+	}
+	// The search may read a header beyond the checked range.
+	file := r.file
+	defer func() { r.file = file }()
+	view := r.loadingView()
+	view.AssumeCached(r.seek, r.checkedEnd-r.seek)
+	r.file = file.Through(view)
+	return r.search(q)
+}
+
+// loadingView returns a view of the file that marks the batches as unverified before it reads them from the disk.
+func (r *reading) loadingView() *vfs.OldReader {
+	view := vfs.OldPagesOf(r.log.dir.FS).Reader(r.file.File, r.size)
+	l, s := r.log, r.seg // the function must not move r to the heap
+	view.BeforeLoad = func(pos int64) { l.markUnverified(s, pos) }
+	return view
+}
+
 // searchOld is search for records that may be cold.
 func (r *reading) searchOld(q *Query) error {
 	file := r.file
 	defer func() { r.file = file }()
-	expected := min(int64(q.MaxBytes)+searchMargin, r.end-r.seek)
+	expected := min(r.maxBytes+searchMargin, r.end-r.seek)
 	if q.noWait {
 		cached := &vfs.CachedOnly{File: file.File}
 		_ = cached.Check(r.seek, expected) // if this succeeds, the other checks need no system call
@@ -86,12 +115,12 @@ func (r *reading) searchOld(q *Query) error {
 		}
 		return cached.Check(r.pos, r.end-r.pos)
 	}
-	view := vfs.OldPagesOf(r.log.dir.FS).Reader(file.File, r.size)
+	view := r.loadingView()
 	view.Reservation = q.Reservation
 	if view.WholeBlocks = q.wholeBlocks; view.WholeBlocks {
-		expected = r.extendToBlockEnd(int64(q.MaxBytes)) - r.seek
+		expected = r.extendToBlockEnd() - r.seek
 	}
-	q.usedDisk = view.Prepare(r.seek, min(expected, q.loadBytes)) || r.seek < r.verifiedFrom
+	q.usedDisk = view.Prepare(r.seek, min(expected, q.loadBytes))
 	r.file = file.Through(view)
 	err := r.search(q)
 	if err == nil && !r.skip && r.end > r.seek+expected { // a large batch
@@ -102,13 +131,9 @@ func (r *reading) searchOld(q *Query) error {
 
 // extendToBlockEnd returns the position up to which to load. It sets r.stop so that the search and the verification of the
 // slice usually read nothing beyond that position.
-func (r *reading) extendToBlockEnd(maxBytes int64) (end int64) {
-	margin := int64(searchMargin)
-	if r.seek < r.verifiedFrom {
-		margin += segment.Chunk // the last batch of a chunk ends in the next one
-	}
-	end = vfs.BlockEnd(r.seek + maxBytes + margin)
-	r.stop = end - margin
+func (r *reading) extendToBlockEnd() (end int64) {
+	end = vfs.BlockEnd(r.seek + r.maxBytes + searchMargin)
+	r.stop = end - searchMargin
 	if end >= r.end {
 		end, r.stop = r.end, r.end
 	}

@@ -16,8 +16,8 @@
 // the recovery point. FlushDue says when flush.messages asks for a flush. After a crash
 // only the batches after the recovery point are read again.
 //
-// What a log lacks is in one list, see Defects. Damage is found by readers (verifyread.go) and by Scrub, and holes by Open
-// (holes.go). ReplaceDamaged patches a batch (repairbatch.go), and Refill a sealed segment (copysegment.go). The caller decides
+// What a log lacks is in one list, see Defects. Damage is found by readers (verifyread.go), writers (shortened.go) and Scrub,
+// and holes by Open (holes.go). ReplaceDamaged patches a batch (repairbatch.go), and Refill a sealed segment (copysegment.go). The caller decides
 // when, and from where.
 //
 // The parts of a log with a state of their own are its folder, its segments, logProducers, logDefects, segmentList and trash.
@@ -49,9 +49,9 @@
 // is damage, and stays in the log for its repair. If the damage hides where the next batch begins, the log is not
 // opened. If no batch follows, the log has a lost end.
 //
-// A fetch verifies the batches of an earlier process once, and again if a follower keeps asking for them. A search by
-// time verifies only the batch with its result. Followers, the cleaner, loading coordinators, moves, uploads, dead
-// letters and ordered queues verify every batch.
+// A read verifies its batches, unless they were written or verified within the last second and are still in the page
+// cache (segment/verified_ranges.go). A search by time verifies only the batch with its result. Followers, the cleaner,
+// loading coordinators, moves, uploads, dead letters and ordered queues verify every batch.
 //
 // If no replica has a copy of a damaged batch, the replay of the producer state uses its header, unless the batch is a
 // marker. If damage may hide a segment's newest timestamp, retention counts from the file's last write.

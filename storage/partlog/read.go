@@ -72,8 +72,8 @@ type hints struct {
 	// leftOut is the last batch that was too large for a read. A consumer with a backlog in many partitions asks for that
 	// batch in each fetch, until a response has room.
 	leftOut batchSize
-	// The records from recentFrom on were appended within the last two Ticks. They are assumed to be in the page cache, so
-	// that live readers need no system call to find that out.
+	// The records from recentFrom on were appended within the last two Ticks. They are rarely cold, so live readers
+	// never wait for a load in the background.
 	recentFrom, endAtTick ids.Offset
 }
 
@@ -133,8 +133,8 @@ func (all *hints) find(off ids.Offset, s *segment.Segment) (int64, bool) {
 // if there is nothing to read.
 //
 // The error is ErrOffsetOutOfRange if the requested offset is not between the start and the end of the
-// log, ErrRemote if it is before the local start, and ErrCorrupt if the requested batch is damaged. All returned batches were written or verified
-// by this process.
+// log, ErrRemote if it is before the local start, and ErrCorrupt if the requested batch is damaged. All returned
+// batches were verified, or written a moment ago (segment.VerifiedForMs).
 func (l *Log) Read(from ids.Offset, maxBytes int, limit ids.Offset, minOneBatch bool) (Slice, error) {
 	return Query{Log: l, From: from, Limit: limit, MaxBytes: maxBytes, MinOneBatch: minOneBatch}.Read()
 }
@@ -147,7 +147,7 @@ func (q *Query) run() (Slice, error) {
 			return Slice{FirstOffset: from}, err
 		}
 		if r.recent {
-			err = r.search(q)
+			err = r.searchRecent(q)
 		} else {
 			err = r.searchOld(q)
 		}
@@ -177,11 +177,7 @@ func (q *Query) run() (Slice, error) {
 
 // search finds the slice, and verifies it if necessary.
 func (r *reading) search(q *Query) error {
-	err := r.find(q.From, int64(q.MaxBytes), q.MinOneBatch)
-	if err != nil || r.damage != nil || r.seek < r.verifiedFrom {
-		return r.verifyRead(q.From, err)
-	}
-	return nil
+	return r.verifyRead(q.From, r.find(q.From, q.MinOneBatch))
 }
 
 func (r *reading) rememberLeftOut(from ids.Offset) {
@@ -217,27 +213,31 @@ func (r *reading) finish(from ids.Offset) Slice {
 // reading holds the state of one call of Read. The method locate creates it under the lock. The later
 // steps need no lock.
 type reading struct {
-	log          *Log
-	seg          *segment.Segment
-	file         *segment.File
-	index        segment.OffsetIndex
-	epochs       epochs.History
-	base         ids.Offset
-	size         int64
-	verifiedFrom int64 // batches at or after this position were verified
-	seek         int64 // where the search for the first batch began
-	pos          int64 // position of the first batch; if `exact` is false, a position before this batch
-	exact        bool
-	recent       bool       // see hints.recentFrom
-	firstBase    ids.Offset // base offset of the first batch if it was searched for
-	first        int        // size of the first batch, 0 if unknown
-	end          int64      // end of the slice
-	stop         int64      // unless it is 0, this position limits the slice instead of MaxBytes
-	limit        ids.Offset
-	limited      bool       // findLimit must still move the end of the slice
-	nextBase     ids.Offset // base offset of the following segment
-	skip         bool
-	damage       error // the damaged batch before which the slice ends
+	log      *Log
+	seg      *segment.Segment
+	file     *segment.File
+	index    segment.OffsetIndex
+	epochs   epochs.History
+	base     ids.Offset
+	size     int64
+	maxBytes int64
+	seek     int64 // where the search for the first batch began
+	hinted   bool  // seek is the position of a hint for the requested offset
+	// The bytes from seek to checkedEnd were looked up in the page cache, before any of them was read.
+	checkedEnd int64
+	evicted    bool  // that lookup has not found them all
+	pos        int64 // position of the first batch; if `exact` is false, a position before this batch
+	exact      bool
+	recent     bool       // see hints.recentFrom
+	firstBase  ids.Offset // base offset of the first batch if it was searched for
+	first      int        // size of the first batch, 0 if unknown
+	end        int64      // end of the slice
+	stop       int64      // unless it is 0, this position limits the slice instead of MaxBytes
+	limit      ids.Offset
+	limited    bool       // findLimit must still move the end of the slice
+	nextBase   ids.Offset // base offset of the following segment
+	skip       bool
+	damage     error // the damaged batch before which the slice ends
 	// endOffset is the offset of the batch after the slice, or -1 if unknown.
 	endOffset ids.Offset
 	cuts      int64 // number of truncations when the segment was located
@@ -294,13 +294,15 @@ func (q *Query) locate(toLoad *segment.Files) (reading, error) {
 	if err != nil {
 		return r, l.diskErr("read", err)
 	}
+	r.hinted = r.exact
 	seekOffset := from
 	if !r.exact {
 		e, _ := r.index.ByOffset(s.Base, from)
 		r.pos, r.exact, seekOffset = e.Position, from == s.Base, e.Offset
 	}
 	r.recent = l.hints != nil && seekOffset >= l.hints.recentFrom
-	r.seek, r.end, r.verifiedFrom, r.firstBase = r.pos, r.size, s.VerifiedFrom(), from
+	r.seek, r.end, r.firstBase = r.pos, r.size, from
+	r.maxBytes = r.neededBytes(q)
 	switch {
 	case limit >= r.nextBase:
 		r.endOffset = r.nextBase
@@ -315,6 +317,20 @@ func (q *Query) locate(toLoad *segment.Files) (reading, error) {
 	return r, nil
 }
 
+// neededUnit is the step in which neededBytes grows. Reads of a few records each then share one verification.
+const neededUnit = 256 << 10
+
+// neededBytes returns MaxBytes, or less if that is far more than the records before Query.Enough take.
+func (r *reading) neededBytes(q *Query) int64 {
+	if q.Enough <= q.From {
+		return int64(q.MaxBytes)
+	}
+	e, _ := r.index.ByOffset(r.base, q.Enough-1)
+	last := r.index.NextPosition(r.base, e.Position, r.size) // the last needed batch begins here at the latest
+	end := max(r.index.NextPosition(r.base, last, r.size), r.seek)
+	return min(int64(q.MaxBytes), (end/neededUnit+1)*neededUnit-r.seek)
+}
+
 // upTo returns an offset that is larger than the offsets of all records in the slice.
 func (r *reading) upTo() ids.Offset {
 	if r.endOffset >= 0 {
@@ -324,10 +340,11 @@ func (r *reading) upTo() ids.Offset {
 }
 
 // find reads batch headers to find where the slice begins and ends.
-func (r *reading) find(from ids.Offset, maxBytes int64, minOne bool) error {
+func (r *reading) find(from ids.Offset, minOne bool) error {
 	if err := r.resolve(from); err != nil || r.skip {
 		return err
 	}
+	maxBytes := r.maxBytes
 	if r.stop > 0 {
 		maxBytes = max(r.stop-r.pos, 0)
 	}

@@ -18,12 +18,15 @@ type origin struct {
 	cuts int64 // Log.truncations when the reader got the file
 }
 
-// ReadErrors takes the errors of a reader that has only the file of a Slice.
-type ReadErrors interface{ ReadFailed(error) }
+// SliceOwner serves a reader that has only the file of a Slice. See the methods of segment.Segment.
+type SliceOwner interface {
+	ReadFailed(error)
+	VerifyPart(f io.ReaderAt, start, end, pos, n int64) (from, to int64, err error)
+}
 
 // Owner returns the receiver of the slice's read errors, or nil if the batches are from elsewhere. It does not
 // allocate.
-func (s Slice) Owner() ReadErrors {
+func (s Slice) Owner() SliceOwner {
 	if s.origin.seg == nil {
 		return nil
 	}
@@ -54,20 +57,23 @@ func (o origin) report(err error) error {
 func (ld *logDefects) SegmentUnreadable(s *segment.Segment, err error) {
 	ld.log.mu.Lock()
 	defer ld.log.mu.Unlock()
+	if errors.Is(err, segment.ErrCorrupt) { // a truncation looks the same to this reader, so the next read decides
+		s.MarkUnverified(0)
+		return
+	}
 	_ = ld.log.readerFailed(s, err) // the reader has given up already
 }
 
 // readerFailed handles the error of a read of s, and returns the error for the reader. Callers hold mu.
 //
 // A file that ends too early is no proof of damage, because a truncation has the same effect on a reader. So the next
-// reads verify the segment again, and report what they find. That includes the zeros with which an append fills the
-// gap.
+// reads verify the segment again, and report what they find.
 func (l *Log) readerFailed(s *segment.Segment, err error) error {
 	if l.closed || !l.segs.contains(s) {
 		return l.errf("read", ErrChanged)
 	}
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		s.MarkAllUnverified()
+		s.MarkUnverified(0)
 		err = fmt.Errorf("%w: %s: the file is shorter than the log", segment.ErrCorrupt, s.Path())
 	}
 	l.defects.report(err)

@@ -237,7 +237,7 @@ func TestErrorOfARemovedSegmentIsIgnored(t *testing.T) {
 
 func TestOwnerOfASliceNeedsNoAllocation(t *testing.T) {
 	s := newReadTest(t).slice(0)
-	var owner ReadErrors
+	var owner SliceOwner
 	if n := testing.AllocsPerRun(100, func() { owner = s.Owner() }); n > 0 || owner == nil {
 		t.Errorf("%v allocations", n)
 	}

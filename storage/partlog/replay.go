@@ -1,6 +1,7 @@
 package partlog
 
 import (
+	"cmp"
 	"errors"
 	"io"
 
@@ -32,12 +33,10 @@ func (l *Log) replayBatches(s *segment.Segment, from ids.Offset, f func(h *segme
 		return err
 	}
 	file, err := s.Log()
-	if err == nil {
-		err = r.findDamage()
-	}
 	if err != nil {
 		return err
 	}
+	r.start = r.pos
 	reachedGap := false
 	err = scanProducers(segment.NewScanner(file, r.pos, sizeOf(s)), file, func(h *segment.Header, b *producers.Batch) error {
 		counts, err := r.pass(file, h)
@@ -47,6 +46,9 @@ func (l *Log) replayBatches(s *segment.Segment, from ids.Offset, f func(h *segme
 		reachedGap = err == nil && m != nil && h.Next() >= m.From
 		return err
 	})
+	if errors.Is(err, segment.ErrCorrupt) { // the cause may be the length of an earlier batch
+		err = cmp.Or(r.beginVerifying(), err)
+	}
 	if reachedGap && errors.Is(err, segment.ErrCorrupt) { // the file was cut inside a batch, which counts as missing
 		return nil
 	}
@@ -55,11 +57,16 @@ func (l *Log) replayBatches(s *segment.Segment, from ids.Offset, f func(h *segme
 
 // replay keeps damaged batches out of the producer state. One wrong bit in a header or a marker may turn an abort into a commit.
 // Snapshots and transaction indexes would keep that result after the batch is repaired.
+//
+// Batches without a producer do not change that state, so a segment that has only those is not verified. The first roll
+// of such a log would otherwise verify a whole segment under the lock.
 type replay struct {
-	l      *Log
-	s      *segment.Segment
-	pos    int64                 // of the next batch
-	damage *segment.CorruptError // the first one from pos on, or nil
+	l        *Log
+	s        *segment.Segment
+	verifies bool                  // see beginVerifying
+	start    int64                 // position of the first batch
+	pos      int64                 // of the next batch
+	damage   *segment.CorruptError // the first one from pos on, or nil
 }
 
 // seek goes to the batch that has the offset. If none seems to have it, its header may be damaged, and seek goes to an earlier batch.
@@ -79,6 +86,18 @@ func (r *replay) seek(from ids.Offset) error {
 	return err
 }
 
+// beginVerifying reports the damage in the batches that were passed, and finds the next one. Later calls do nothing.
+func (r *replay) beginVerifying() error {
+	if r.verifies {
+		return nil
+	}
+	r.verifies = true
+	if err := r.l.verifyLocked(r.s, r.start, r.pos); err != nil && !indexMayBeWrong(err) {
+		return err
+	}
+	return r.findDamage()
+}
+
 func (r *replay) findDamage() error {
 	r.damage = nil
 	err := r.l.verifyLocked(r.s, r.pos, sizeOf(r.s))
@@ -90,6 +109,11 @@ func (r *replay) findDamage() error {
 
 // pass moves over the next batch, and reports whether to apply it. It returns an error if that batch must be repaired first.
 func (r *replay) pass(file *segment.File, h *segment.Header) (counts bool, err error) {
+	if h.ProducerID != -1 {
+		if err := r.beginVerifying(); err != nil {
+			return false, err
+		}
+	}
 	at := r.pos
 	if r.pos += int64(h.Size); r.damage == nil || r.damage.Pos > at {
 		return true, nil

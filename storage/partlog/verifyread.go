@@ -7,7 +7,6 @@ import (
 	"syscall"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/gregorbroker/gregor/storage/partlog/defects"
 	"github.com/gregorbroker/gregor/storage/segment"
 )
 
@@ -23,7 +22,7 @@ var errRetry = errors.New("read again")
 // batch itself is damaged, the error is ErrCorrupt. Damaged batches are never removed, because other
 // replicas may have undamaged copies.
 func (r *reading) verifyRead(from ids.Offset, err error) error {
-	if indexMayBeWrong(errors.Join(err, r.damage)) && r.reindex() {
+	if (indexMayBeWrong(err) || r.damage != nil) && r.reindex() {
 		return errRetry
 	}
 	if r.damage != nil {
@@ -33,11 +32,14 @@ func (r *reading) verifyRead(from ids.Offset, err error) error {
 		r.report(err)
 		return err
 	}
+	if r.isLeftOut() {
+		return nil
+	}
 	end := min(max(r.end, r.pos+1), r.size) // a damaged header may make the first batch seem too large, or beyond the limit
 	if r.skip {
 		end = r.size
 	}
-	if err = r.verify(end); errors.Is(err, errRetry) {
+	if err = r.verifyUnlessKnown(from, end); err == nil || errors.Is(err, errRetry) {
 		return err
 	}
 	if indexMayBeWrong(err) && r.reindex() {
@@ -66,92 +68,114 @@ func indexMayBeWrong(err error) bool {
 	return errors.Is(err, segment.ErrCorrupt) || errors.Is(err, segment.ErrOffsetIndex)
 }
 
-// verify verifies the chunks that contain the batches of one Read. If a chunk is damaged, only damage
-// in these batches matters: the rest of the chunk may lie outside the requested range.
-func (r *reading) verify(end int64) error {
-	l := r.log
-	for pos := r.seek; ; {
-		l.mu.Lock()
-		from, to, ok := r.seg.UnverifiedRange(pos, end)
-		known, reindexed := l.defects.list.Count(defects.Damage), r.seg.Reindexed()
-		l.mu.Unlock()
-		if !ok {
-			return nil
-		}
-		err := r.extent().Verify(r.index, from, to)
-		if errors.Is(err, segment.ErrOffsetIndex) && !reindexed {
-			return err
-		}
-		if indexMayBeWrong(err) {
-			alone := r.extent().VerifyFrom(r.seek, end)
-			if l.rebuildEpochs(err, alone) {
-				return errRetry
-			}
-			return earlier(err, alone, r.seek, end)
-		}
-		if err != nil {
-			return err
-		}
-		l.mu.Lock()
-		if l.defects.list.Count(defects.Damage) == known { // another reader may have found damage in this chunk meanwhile
-			r.seg.MarkVerified(from)
-		}
-		l.mu.Unlock()
-		pos = to
+// isLeftOut reports whether the first batch is too large for the read, and has a size that agrees with the index. A
+// consumer of many partitions meets most batches like this before it gets them.
+func (r *reading) isLeftOut() bool {
+	if r.skip || r.end > r.pos || int64(r.first) <= r.maxBytes {
+		return false
 	}
+	return r.pos+int64(r.first) <= r.index.NextPosition(r.base, r.pos, r.size)
+}
+
+// verifyUnlessKnown verifies the batches that begin in [r.seek, end), except those that were written or verified a
+// moment ago and are still cached. `first` is the requested offset.
+func (r *reading) verifyUnlessKnown(first ids.Offset, end int64) error {
+	l, from := r.log, r.seek
+	// The page cache is asked first. If another reader has loaded the pages, it has already marked them as unverified.
+	resident := !r.evicted && (end <= r.checkedEnd || r.file.IsResident(from, end-from))
+	now := l.env.Clock()
+	l.mu.Lock()
+	if resident {
+		from = r.seg.FirstUnverified(from, now)
+	}
+	invalidations := r.seg.Invalidations()
+	l.mu.Unlock()
+	if from >= end {
+		return nil
+	}
+	// The batch before a hint may be cold, and is only needed to tell which of two batches is damaged.
+	isGood := r.hinted && from == r.seek && r.extent().VerifyAt(r.index, first, from, end) == nil
+	if !isGood {
+		if err := r.verify(from, end); err != nil {
+			return err
+		}
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if end == r.end && r.seg.Invalidations() == invalidations && l.truncations == r.cuts {
+		r.seg.MarkVerified(from, end, now)
+	}
+	return nil
+}
+
+// markUnverified is Segment.MarkUnverified for callers that do not hold mu.
+func (l *Log) markUnverified(s *segment.Segment, pos int64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	s.MarkUnverified(pos)
+}
+
+// verify verifies the batches that begin in [from, end), and compares them with their neighbours. Damage in a neighbour
+// does not matter.
+func (r *reading) verify(from, end int64) error {
+	l := r.log
+	err := r.extent().VerifyWithPrevious(r.index, from, end)
+	if !indexMayBeWrong(err) {
+		return err
+	}
+	l.mu.Lock()
+	reindexed := r.seg.Reindexed()
+	l.mu.Unlock()
+	if errors.Is(err, segment.ErrOffsetIndex) && !reindexed {
+		return err
+	}
+	alone := r.extent().VerifyFrom(from, end)
+	if l.rebuildEpochs(err, alone) {
+		return errRetry
+	}
+	return earlier(err, alone, from, end)
 }
 
 // earlier compares the errors of two checks and returns the error for the first damage in [pos, end).
-// The first check covered the whole chunk, so it has also compared the batch at pos with the batch
-// before it. The second check covered only [pos, end), so it ignores damage before pos.
-func earlier(inChunk, alone error, pos, end int64) error {
+// The first check has also compared the batch at pos with the batches before it. The second check ignores damage
+// before pos.
+func earlier(withNeighbours, alone error, pos, end int64) error {
 	c, a := new(segment.CorruptError), new(segment.CorruptError)
-	if !errors.As(inChunk, &c) || c.Pos < pos || c.Pos >= end || errors.As(alone, &a) && a.Pos < c.Pos {
+	if !errors.As(withNeighbours, &c) || c.Pos < pos || c.Pos >= end || errors.As(alone, &a) && a.Pos < c.Pos {
 		return alone
 	}
-	return inChunk
+	return withNeighbours
 }
 
 func (r *reading) extent() segment.Extent {
 	return segment.Extent{File: r.file, Base: r.base, Next: r.nextBase, Size: r.size, Epochs: r.epochs}
 }
 
-// verifyLocked is like verify, but for callers that hold the lock and read few chunks. pos must be
-// the start of a batch. Callers hold mu.
+// verifyLocked is like verify, and also reports the damage. pos must be the start of a batch. Callers hold mu.
 func (l *Log) verifyLocked(s *segment.Segment, pos, end int64) error {
-	for next := pos; ; {
-		from, to, ok := s.UnverifiedRange(next, end)
-		if !ok {
-			return nil
-		}
-		f, err := s.Log()
-		if err != nil {
-			return err
-		}
-		x, err := s.Index(l.config.Load().IndexIntervalBytes)
-		if err != nil {
-			return err
-		}
-		e := segment.Extent{File: f, Base: s.Base, Next: l.nextBase(s), Size: sizeOf(s), Epochs: *l.epochs}
-		err = e.Verify(x, from, to)
-		if err == nil {
-			s.MarkVerified(from)
-			next = to
-			continue
-		}
-		if indexMayBeWrong(err) {
-			// Only the batches in [pos, end) matter. The chunk stays unverified for later readers.
-			alone := e.VerifyFrom(pos, end)
-			if l.rebuildEpochsLocked(err, alone) {
-				continue
-			}
-			err = earlier(err, alone, pos, end)
-		}
-		if d := new(segment.CorruptError); errors.As(err, &d) {
-			l.defects.addDamage(s, d)
-		}
+	if pos >= end {
+		return nil
+	}
+	f, err := s.Log()
+	if err != nil {
 		return err
 	}
+	x, err := s.Index(l.config.Load().IndexIntervalBytes)
+	if err != nil {
+		return err
+	}
+	e := segment.Extent{File: f, Base: s.Base, Next: l.nextBase(s), Size: sizeOf(s), Epochs: *l.epochs}
+	if err = e.VerifyWithPrevious(x, pos, end); indexMayBeWrong(err) {
+		alone := e.VerifyFrom(pos, end)
+		if l.rebuildEpochsLocked(err, alone) {
+			return l.verifyLocked(s, pos, end)
+		}
+		err = earlier(err, alone, pos, end)
+	}
+	if d, damaged := errors.AsType[*segment.CorruptError](err); damaged {
+		l.defects.addDamage(s, d)
+	}
+	return err
 }
 
 // nextBase returns the base offset of the segment after s, or the end offset.

@@ -85,10 +85,9 @@ type Prefetcher struct {
 func (s *Segment) Prefetcher(interval int32) Prefetcher {
 	c := *s
 	c.dir = &Dir{FS: s.dir.FS, Path: s.dir.Path}
-	c.verified.ranges = slices.Clone(s.verified.ranges)
 	if s.loaded != nil {
 		h := *s.loaded
-		h.log, h.txns = nil, slices.Clip(h.txns)
+		h.log, h.verified, h.txns = nil, nil, slices.Clip(h.txns)
 		h.index.buf, h.times.buf = slices.Clip(h.index.buf), slices.Clip(h.times.buf)
 		c.loaded = &h
 	}

@@ -122,13 +122,10 @@ func (s *Segment) Recover(o RecoverOptions) (Recovered, error) {
 			return r.out, err
 		}
 	}
-	s.verified = verifiedRanges{from: max(start, r.contradictionEnd)}
 	if err := s.finishRecovery(r, end); err != nil {
 		return r.out, err
 	}
-	for _, d := range r.out.Damaged {
-		s.MarkUnverified(d.Pos)
-	}
+	s.newestVerified = start == 0 && r.contradictionEnd < 0 && len(r.out.Damaged) == 0
 	return r.out, nil
 }
 

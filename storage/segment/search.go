@@ -32,7 +32,6 @@ const (
 type Search struct {
 	extent         Extent
 	offsets, times indexSource
-	verifiedFrom   int64
 }
 
 // indexSource is an index in memory, or the name of its file.
@@ -72,11 +71,11 @@ func (s *Segment) BeginSearch(next ids.Offset, history epochs.History) (*Search,
 	if err != nil {
 		return nil, err
 	}
+	s.MarkUnverified(0) // the search does not ask which of its reads need the disk
 	return &Search{
-		extent:       Extent{File: f.Acquire(), Base: s.Base, Next: next, Size: size, Epochs: history},
-		offsets:      s.sourceOf(&s.loaded.index, IndexSuffix),
-		times:        s.sourceOf(&s.loaded.times, TimeSuffix),
-		verifiedFrom: s.VerifiedFrom(),
+		extent:  Extent{File: f.Acquire(), Base: s.Base, Next: next, Size: size, Epochs: history},
+		offsets: s.sourceOf(&s.loaded.index, IndexSuffix),
+		times:   s.sourceOf(&s.loaded.times, TimeSuffix),
 	}, nil
 }
 
@@ -132,12 +131,9 @@ func reaches(ts int64) func(*Header) bool {
 	return func(h *Header) bool { return h.MaxTimestamp >= ts && h.Count != 0 }
 }
 
-// Verify checks a batch that this process has not written, and compares it with its neighbours. An error may be that of a
+// Verify checks a batch, and compares it with its neighbours. An error may be that of a
 // neighbour, or of the leader-epoch history.
 func (q *Search) Verify(m *Match) error {
-	if m.Pos >= q.verifiedFrom {
-		return nil
-	}
 	return q.extent.VerifyFrom(m.previous, m.Pos+int64(m.Size))
 }
 

@@ -44,6 +44,8 @@ type Dir struct {
 type Owner interface {
 	// SegmentGone is called if the log file of a segment does not exist. The operation fails with its result, unless that is nil.
 	SegmentGone(*Segment) error
+	// SegmentShortened is called if the log file had only fileSize bytes, which is less than the segment's size.
+	SegmentShortened(s *Segment, fileSize int64)
 	// SegmentUnreadable is called by Segment.ReadFailed.
 	SegmentUnreadable(*Segment, error)
 }
@@ -69,7 +71,7 @@ func (s *Segment) explain(err error) error {
 func (s *Segment) Emptied() (size int64) {
 	s.Unload()
 	fresh, size := Existing(s.dir, s.Base, 0), s.size
-	s.facts, s.indexState, s.verified = fresh.facts, fresh.indexState, fresh.verified
+	s.facts, s.indexState = fresh.facts, fresh.indexState
 	return size
 }
 
@@ -85,8 +87,8 @@ type Segment struct {
 	facts
 	indexState
 	Usage
-	verified verifiedRanges
-	loaded   *loaded // nil while unloaded
+	invalidations uint32  // see Invalidations
+	loaded        *loaded // nil while unloaded
 }
 
 // facts holds values that are read from the files once and kept when the segment is unloaded.
@@ -161,20 +163,21 @@ type loaded struct {
 	txnSaved int  // entries in the file
 	// `last` is the position of the newest offset entry, or 0. The next entry is added for the first batch
 	// that begins more than the index interval after this position.
-	last int64
+	last     int64
+	verified []verifiedRange // oldest first
 }
 
 // Existing returns a segment whose files exist. It does not open the files. `now` is the current time
 // in ms.
 func Existing(dir *Dir, base ids.Offset, now int64) *Segment {
-	return &Segment{Base: base, dir: dir, facts: facts{unknown, TimestampOffset{unknown, base}, unknown}, Usage: Usage{Created: now}, verified: verifiedRanges{from: unknown}}
+	return &Segment{Base: base, dir: dir, facts: facts{unknown, TimestampOffset{unknown, base}, unknown}, Usage: Usage{Created: now}}
 }
 
 // ExistingVerified is like Existing, but for a segment whose log this process has just written. The
-// batches of this segment need no verification.
+// largest timestamp of this segment needs no verification.
 func ExistingVerified(dir *Dir, base ids.Offset, now int64) *Segment {
 	s := Existing(dir, base, now)
-	s.verified.from = 0
+	s.newestVerified = true
 	return s
 }
 
@@ -193,7 +196,7 @@ func Create(dir *Dir, base ids.Offset, now, preallocate int64) (*Segment, error)
 		}
 	}
 	s := &Segment{Base: base, dir: dir, facts: facts{0, TimestampOffset{-1, base}, -1}, Usage: Usage{Created: now}, loaded: &loaded{log: f, hasTxn: true}}
-	s.TxnIndex = TxnIndexComplete
+	s.TxnIndex, s.newestVerified = TxnIndexComplete, true
 	s.loaded.index.reset()
 	s.loaded.times.reset()
 	return s, nil
@@ -219,9 +222,21 @@ func (s *Segment) Size() (int64, error) {
 			return 0, s.explain(err)
 		}
 		s.size = st.Size
-		s.verified.from = s.VerifiedFrom()
 	}
 	return s.size, nil
+}
+
+// FileSize returns the length of the log file, or Size if that cannot be read. The operation that follows reports errors.
+func (s *Segment) FileSize() int64 {
+	f, err := s.Log()
+	if err != nil {
+		return s.size
+	}
+	size, err := f.Size()
+	if err != nil {
+		return s.size
+	}
+	return size
 }
 
 // ModTime returns the modification time of the log file in ms.
@@ -276,10 +291,15 @@ func (s *Segment) Trim() (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	if size, err := f.Size(); err != nil || size == s.size {
+	size, err := f.Size()
+	if err != nil || size == s.size {
 		return false, err
 	}
-	return true, deletion.Truncate(f, s.size, deletion.NoRecords)
+	err = deletion.Truncate(f, s.size, deletion.NoRecords)
+	if size < s.size && s.dir.Owner != nil {
+		s.dir.Owner.SegmentShortened(s, size)
+	}
+	return true, err
 }
 
 // UnsyncedIndexes returns the names of the index files that may have entries which are not durable.

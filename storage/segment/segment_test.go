@@ -189,7 +189,7 @@ func TestDamageBelowTheRecoveryPointIsNotCut(t *testing.T) {
 	got, err := r.Recover(RecoverOptions{Interval: 500, FlushedEnd: 80, Epoch: ids.NoEpoch})
 	if last := s.size / 40 * 39; err != nil || got.Next != 80 || len(got.Damaged) != 1 || got.Damaged[0].Pos != last {
 		t.Fatalf("want damage at the last batch, %d, got %+v %v", last, got, err)
-	} else if _, _, doubtful := r.UnverifiedRange(last, s.size); !doubtful {
+	} else if r.FirstUnverified(last, 1) > last {
 		t.Fatal("the damaged batch is trusted")
 	}
 	f.WriteAt([]byte{0xff}, s.size/40*39+8) // damages the batch's length

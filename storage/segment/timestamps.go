@@ -9,7 +9,7 @@ import (
 // VerifyNewest sets IndexesPartial if the batch with the largest timestamp, or one soon after it, is damaged. The time index may have
 // been built from the damaged log, also by an earlier process. It makes one short read, once. MaxTimestamp must have been called.
 func (s *Segment) VerifyNewest(interval int32) error {
-	if s.newestVerified || s.IndexesPartial || s.VerifiedFrom() == 0 {
+	if s.newestVerified || s.IndexesPartial {
 		return nil
 	}
 	_, pos, ok, err := s.Position(s.max.Offset, interval)

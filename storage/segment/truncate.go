@@ -78,7 +78,7 @@ func (s *Segment) TruncateTo(off ids.Offset, interval int32, sync bool) (ids.Off
 	if err := deletion.Truncate(h.log, pos, deletion.Diverged); err != nil {
 		return 0, err
 	}
-	s.verified.from = min(s.VerifiedFrom(), pos)
+	s.MarkUnverified(pos)
 	s.size = pos
 	s.first = unknown // only placeholders may be left
 	if pos == 0 {

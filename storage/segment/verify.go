@@ -6,17 +6,14 @@ import (
 	"io"
 	"os"
 
+	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/epochs"
 )
 
-// A disk may return bytes that differ from the written bytes. Batches that this process wrote are
-// returned without a check. All other batches are verified before they are read for the first time.
-// This is done once per process, for one chunk of the file at a time.
-
-// Chunk is the size of the ranges in which a log file is verified. A chunk stays in the processor's cache between its
-// read and its checksums.
-const Chunk = 256 << 10
+// verifyChunk is the number of bytes that a verification reads at once. They stay in the processor's cache between their
+// read and their checksums.
+const verifyChunk = 256 << 10
 
 // ErrOffsetIndex is returned when an index entry does not point to the batch with the entry's offset.
 // Reindex rebuilds the index.
@@ -25,73 +22,6 @@ var ErrOffsetIndex = errors.New("the offset index does not match the log")
 // ErrEpochHistory is returned when several batches in a row contradict the leader-epoch history. It is
 // joined with the CorruptError of the first of these batches.
 var ErrEpochHistory = errors.New("the leader-epoch history does not match the log")
-
-// verifiedRanges records which batches of a segment were verified.
-type verifiedRanges struct {
-	// from: all batches at or after this position in the log file are verified. The position is unknown
-	// until the size of the log file is known.
-	from int64
-	// ranges has one bit for each chunk of the file before the position `from`. If the bit is set, all
-	// batches that begin in the chunk are verified.
-	ranges []uint64
-}
-
-func (t *verifiedRanges) has(c int64) bool {
-	return int(c/64) < len(t.ranges) && t.ranges[c/64]&(1<<(c%64)) != 0
-}
-
-func (t *verifiedRanges) add(c int64) {
-	for int(c/64) >= len(t.ranges) {
-		t.ranges = append(t.ranges, 0)
-	}
-	t.ranges[c/64] |= 1 << (c % 64)
-}
-
-// VerifiedFrom returns a position in the log file. This process has written or verified all batches at
-// or after this position.
-func (s *Segment) VerifiedFrom() int64 {
-	if s.verified.from == unknown {
-		return s.size
-	}
-	return s.verified.from
-}
-
-// UnverifiedRange returns the first chunk that overlaps [pos, end) and has batches that were not
-// verified. `ok` is false if there is no such chunk.
-func (s *Segment) UnverifiedRange(pos, end int64) (from, to int64, ok bool) {
-	trusted := s.VerifiedFrom()
-	for c := pos / Chunk; c*Chunk < min(end, trusted); c++ {
-		if !s.verified.has(c) {
-			return c * Chunk, min((c+1)*Chunk, trusted), true
-		}
-	}
-	return 0, 0, false
-}
-
-// MarkVerified records that the batches in a range are undamaged. The range must come from
-// UnverifiedRange. The parameter is the start of the range.
-func (s *Segment) MarkVerified(from int64) {
-	s.verified.from = s.VerifiedFrom()
-	if from < s.verified.from {
-		s.verified.add(from / Chunk)
-	}
-}
-
-// MarkUnverified records that the batch at pos must be verified again.
-func (s *Segment) MarkUnverified(pos int64) {
-	if from := s.VerifiedFrom(); pos >= from {
-		for c := (from + Chunk - 1) / Chunk; c*Chunk < s.size; c++ {
-			s.verified.add(c)
-		}
-		s.verified.from = s.size
-	}
-	if c := pos / Chunk; s.verified.has(c) {
-		s.verified.ranges[c/64] &^= 1 << (c % 64)
-	}
-}
-
-// MarkAllUnverified records that all batches must be verified again.
-func (s *Segment) MarkAllUnverified() { s.verified = verifiedRanges{from: s.size} }
 
 // Extent is the part of a log file that holds batches: Size bytes, with offsets in
 // [Base, Next).
@@ -111,13 +41,43 @@ type Extent struct {
 // ErrEpochHistory if several batches contradict the history, a CorruptError for the first damaged
 // batch, or a read error.
 func (x Extent) Verify(index OffsetIndex, from, to int64) error {
-	v := verifier{Extent: x, index: index, next: x.Base, epoch: ids.NoEpoch, before: ids.NoEpoch}
 	e, _ := index.ByPosition(x.Base, from)
-	at, err := v.scanTo(e.Position, from)
+	return x.verifyAfter(e.Position, index, from, to)
+}
+
+// VerifyWithPrevious is like Verify, but also reads the previous batch's header if the range begins at an index entry.
+func (x Extent) VerifyWithPrevious(index OffsetIndex, from, to int64) error {
+	e, _ := index.ByPosition(x.Base, from-1)
+	err := x.verifyAfter(e.Position, index, from, to)
+	if d, damaged := errors.AsType[*CorruptError](err); damaged && d.Pos == e.Position {
+		// If two batches are out of order, only the batch before both shows which of them is wrong.
+		e, _ = index.ByPosition(x.Base, e.Position-1)
+		return x.verifyAfter(e.Position, index, from, to)
+	}
+	return err
+}
+
+// verifyAfter is Verify with the position of the first header to read.
+func (x Extent) verifyAfter(pos int64, index OffsetIndex, from, to int64) error {
+	v := x.verifier(index, from)
+	at, err := v.scanTo(pos, from)
 	if err != nil || at >= to {
 		return err
 	}
 	_, err = v.read(at, to)
+	return err
+}
+
+func (x Extent) verifier(index OffsetIndex, from int64) verifier {
+	return verifier{Extent: x, index: index, entry: index.firstAtOrAfter(x.Base, from), next: x.Base, epoch: ids.NoEpoch, before: ids.NoEpoch}
+}
+
+// VerifyAt is like Verify, but reads nothing before the range. The range must begin at a batch, and all earlier offsets
+// must be smaller than `first`.
+func (x Extent) VerifyAt(index OffsetIndex, first ids.Offset, from, to int64) error {
+	v := x.verifier(index, from)
+	v.next = first
+	_, err := v.read(from, to)
 	return err
 }
 
@@ -130,7 +90,7 @@ func (x Extent) VerifyFrom(from, to int64) error {
 
 // VerifyUpTo is like VerifyFrom, and also returns the position at which the last undamaged batch ends.
 func (x Extent) VerifyUpTo(from, to int64) (end int64, err error) {
-	v := verifier{Extent: x, next: x.Base, epoch: ids.NoEpoch, before: ids.NoEpoch}
+	v := x.verifier(nil, from)
 	return v.read(from, to)
 }
 
@@ -166,7 +126,6 @@ type verifier struct {
 // parameter is the start of the range.
 func (v *verifier) scanTo(pos, from int64) (int64, error) {
 	if pos >= from {
-		v.entry = v.index.firstAtOrAfter(v.Base, from)
 		return pos, nil
 	}
 	sc := NewScanner(v.File, pos, v.Size)
@@ -177,7 +136,6 @@ func (v *verifier) scanTo(pos, from int64) (int64, error) {
 			return v.Size, nil
 		}
 		if err == nil && at >= from {
-			v.entry = v.index.firstAtOrAfter(v.Base, at)
 			return at, nil
 		}
 		if err == nil {
@@ -194,7 +152,7 @@ func (v *verifier) read(from, to int64) (end int64, err error) {
 	buf := readBufs.Get().(*[]byte)
 	defer readBufs.Put(buf)
 	r := NewReader(v.File, from, v.Size, *buf)
-	r.stop = to
+	r.stop, r.ReadAhead = to+batch.HeaderSize, verifyChunk // the header after the range is compared too
 	for r.pos < to {
 		h, _, at, err := r.Next()
 		if err == nil {
@@ -303,3 +261,34 @@ func VerifyBatches(f Source, from, to int64) error {
 		}
 	}
 }
+
+// VerifyPart checks the CRCs of the batches that overlap n bytes at pos, and returns their range. f is the segment's log
+// file, and [start, end) is a range of batches that contains pos. Unlike most methods, it needs no lock.
+func (s *Segment) VerifyPart(f io.ReaderAt, start, end, pos, n int64) (from, to int64, err error) {
+	file := namedReader{f, FileName(s.Base, LogSuffix)}
+	sc := NewScanner(file, start, end)
+	defer sc.Close()
+	sc.shallow = true
+	for to = start; to <= pos; {
+		h, at, err := sc.Next()
+		if err != nil {
+			return 0, 0, err
+		}
+		from, to = at, at+int64(h.Size)
+	}
+	buf := readBufs.Get().(*[]byte)
+	defer readBufs.Put(buf)
+	r := NewReader(file, from, end, *buf)
+	r.stop, r.ReadAhead = pos+n, verifyChunk
+	for err == nil && r.pos < min(pos+n, end) {
+		_, _, _, err = r.Next()
+	}
+	return from, r.pos, err
+}
+
+type namedReader struct {
+	io.ReaderAt
+	name string
+}
+
+func (r namedReader) Name() string { return r.name }

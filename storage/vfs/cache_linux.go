@@ -15,25 +15,42 @@ func (f osFile) Cached(off, n int64) int64 {
 	if cached, ok := f.cachedByCount(off, n); ok {
 		return cached
 	}
-	return f.cachedByPage(off, n)
+	cached, _ := f.cachedByPage(off, n)
+	return cached
 }
 
-func (f osFile) cachedByPage(off, n int64) int64 {
+// minMappedBytes is the length from which mincore and its mapping cost less than a read.
+const minMappedBytes = 64 << 10
+
+// IsResident usually needs one system call.
+func (f osFile) IsResident(off, n int64) bool {
+	if f.countCached(off, n) == n {
+		return true
+	}
+	if n < minMappedBytes {
+		return false
+	}
+	cached, ok := f.cachedByPage(off, n)
+	return ok && cached == n
+}
+
+// cachedByPage returns n and false if it has no answer.
+func (f osFile) cachedByPage(off, n int64) (cached int64, ok bool) {
 	page := int64(os.Getpagesize())
 	var resident [1024]byte
 	for pos := off &^ (page - 1); pos < off+n; {
 		pages := resident[:min((off+n-pos+page-1)/page, int64(len(resident)))]
 		if err := mincore(f.Fd(), pos, pages); err != nil {
-			return n
+			return n, false
 		}
 		for _, flags := range pages {
 			if flags&1 == 0 {
-				return max(pos-off, 0)
+				return max(pos-off, 0), true
 			}
 			pos += page
 		}
 	}
-	return n
+	return n, true
 }
 
 // cachedByCount has no answer if the cached pages are scattered, before Linux 6.5, or under a filter of system calls.

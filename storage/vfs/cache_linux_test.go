@@ -28,6 +28,9 @@ func TestOldPagesInTheRealPageCache(t *testing.T) {
 	if !IsCached(OS, f.Name(), size) {
 		t.Error("a file that was just written is not cached")
 	}
+	if !f.IsResident(0, size) {
+		t.Error("a file that was just written is not resident")
+	}
 	var fs unix.Statfs_t
 	check(unix.Statfs(dir, &fs))
 	if fs.Type != unix.EXT4_SUPER_MAGIC && fs.Type != unix.XFS_SUPER_MAGIC {
@@ -47,6 +50,9 @@ func TestOldPagesInTheRealPageCache(t *testing.T) {
 		},
 	} {
 		check(f.Forget(0, size))
+		if f.IsResident(5, 100) || f.IsResident(0, size) {
+			t.Error("dropped pages are resident")
+		}
 		if _, err := (&CachedOnly{File: f}).ReadAt(buf, 5); err != ErrNotCached {
 			t.Errorf("a read of dropped pages returned %v, want ErrNotCached", err)
 		}
@@ -113,7 +119,9 @@ func TestCachestatAgreesWithMincore(t *testing.T) {
 		}
 		for range 200 {
 			off, n := r.Int64N(size), r.Int64N(size>>r.IntN(12))
-			before, got, after := f.cachedByPage(off, n), f.Cached(off, n), f.cachedByPage(off, n)
+			before, _ := f.cachedByPage(off, n)
+			got := f.Cached(off, n)
+			after, _ := f.cachedByPage(off, n)
 			if before == after && got != before {
 				t.Fatalf("%d of %d bytes at %d are cached, and by mincore %d", got, n, off, before)
 			}

@@ -8,6 +8,8 @@ import "os"
 
 func (osFile) Cached(_, n int64) int64 { return n }
 
+func (osFile) IsResident(int64, int64) bool { return false }
+
 func (osFile) StartRead(int64, int64) {}
 
 func (osFile) Load(int64, int64) {}

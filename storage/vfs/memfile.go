@@ -199,6 +199,7 @@ func copyBlock(dst, src []byte, b int64, n int) {
 // StartWriteback does nothing. A crash may already keep any part of the data that was not synced.
 func (f *memFile) StartWriteback(int64, int64) {}
 
-func (f *memFile) Cached(_, n int64) int64 { return n }
-func (f *memFile) Load(int64, int64)       {}
-func (f *memFile) StartRead(int64, int64)  {}
+func (f *memFile) Cached(_, n int64) int64    { return n }
+func (f *memFile) IsResident(_, _ int64) bool { return true }
+func (f *memFile) Load(int64, int64)          {}
+func (f *memFile) StartRead(int64, int64)     {}

@@ -131,6 +131,7 @@ func (f *movableFile) Name() string { return f.name }
 
 func (*movableFile) Fd() uintptr                 { return NoFd }
 func (*movableFile) Cached(_, n int64) int64     { return n }
+func (*movableFile) IsResident(_, _ int64) bool  { return false }
 func (*movableFile) Load(int64, int64)           {}
 func (*movableFile) StartRead(int64, int64)      {}
 func (*movableFile) StartWriteback(int64, int64) {}

@@ -68,9 +68,9 @@ func OldPagesOf(fsys FS) *OldPages {
 
 // Load brings [off, off+n) into the page cache, and reports whether it needed the disk. It leaves errors to the reader
 // that follows.
-func (o *OldPages) Load(f File, off, n int64) (usedDisk bool) { return o.load(f, off, n, nil) }
+func (o *OldPages) Load(f File, off, n int64) (usedDisk bool) { return o.load(f, off, n, nil, nil) }
 
-func (o *OldPages) load(f File, off, n int64, keep *Reservation) (usedDisk bool) {
+func (o *OldPages) load(f File, off, n int64, keep *Reservation, before func(pos int64)) (usedDisk bool) {
 	for pos, end := off, off+n; pos < end; {
 		if pos += f.Cached(pos, end-pos); pos == end {
 			break
@@ -79,7 +79,11 @@ func (o *OldPages) load(f File, off, n int64, keep *Reservation) (usedDisk bool)
 			o.waiting.Add(1)
 			defer o.waiting.Add(-1)
 		}
-		pos = o.loadStep(f, pos&^(readUnit-1), min(roundUp(pos+1, BlockBytes), roundUp(end, readUnit)), keep)
+		from := pos &^ (readUnit - 1)
+		if before != nil {
+			before(from)
+		}
+		pos = o.loadStep(f, from, min(roundUp(pos+1, BlockBytes), roundUp(end, readUnit)), keep)
 		usedDisk = true
 	}
 	return usedDisk
@@ -130,9 +134,11 @@ type OldReader struct {
 	WholeBlocks bool
 	// Reservation keeps what is read from the disk. It may be nil.
 	Reservation *Reservation
-	old         *OldPages
-	size        int64
-	from, to    int64 // the range of Prepare
+	// BeforeLoad is called before each read from the disk, with the position at which that read begins. It may be nil.
+	BeforeLoad func(pos int64)
+	old        *OldPages
+	size       int64
+	from, to   int64 // the range of Prepare
 }
 
 // Reader returns a view of a file of the given size.
@@ -142,10 +148,13 @@ func (o *OldPages) Reader(f File, size int64) *OldReader {
 
 // Prepare is OldPages.Load for a range that is read next.
 func (r *OldReader) Prepare(off, n int64) (usedDisk bool) {
-	r.from, r.to = off, off+n
+	r.AssumeCached(off, n)
 	r.Reservation.need(fileRange{r.Name(), r.from, r.to})
-	return r.old.load(r.File, off, n, r.Reservation)
+	return r.old.load(r.File, off, n, r.Reservation, r.BeforeLoad)
 }
+
+// AssumeCached is like Prepare, for a range that the caller has found in the cache.
+func (r *OldReader) AssumeCached(off, n int64) { r.from, r.to = off, off+n }
 
 // ReadAt implements File.
 func (r *OldReader) ReadAt(p []byte, off int64) (int, error) {
@@ -155,7 +164,7 @@ func (r *OldReader) ReadAt(p []byte, off int64) (int, error) {
 		if r.WholeBlocks {
 			end = min(BlockEnd(end), r.size)
 		}
-		r.old.load(r.File, off, end-off, r.Reservation)
+		r.old.load(r.File, off, end-off, r.Reservation, r.BeforeLoad)
 	}
 	return r.File.ReadAt(p, off)
 }

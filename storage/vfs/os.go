@@ -36,13 +36,9 @@ func (f osFile) Sync() error {
 	return f.File.Sync()
 }
 
-func (f osFile) Size() (int64, error) {
-	st, err := f.Stat()
-	if err != nil {
-		return 0, err
-	}
-	return st.Size(), nil
-}
+// Size is called before each append. After an fstat, Linux gives the next write a new modification time, and must journal
+// the inode. No other method uses the file's position.
+func (f osFile) Size() (int64, error) { return f.Seek(0, io.SeekEnd) }
 
 func (f osFile) Allocate(size int64) error {
 	if err := fallocate(f.File, size); err != nil {

@@ -318,6 +318,15 @@ func (f *PooledFile) Cached(off, n int64) int64 {
 	return n
 }
 
+// IsResident implements File.
+func (f *PooledFile) IsResident(off, n int64) (resident bool) {
+	_ = f.do(false, func(file File) error { // the read itself reports errors
+		resident = file.IsResident(off, n)
+		return nil
+	})
+	return resident
+}
+
 // StartRead implements File.
 func (f *PooledFile) StartRead(off, n int64) {
 	_ = f.do(false, func(file File) error { // the read itself reports errors

@@ -93,6 +93,9 @@ type File interface {
 	// Cached returns how many bytes at the beginning of [off, off+n) are in the page cache, or n if the system does not
 	// tell. It does not wait for the disk. The range must be inside the file.
 	Cached(off, n int64) int64
+	// IsResident reports whether all of [off, off+n) is known to be in the page cache, or on its way there. Unlike
+	// Cached, it is false if the system does not tell, or if asking costs more than reading the range.
+	IsResident(off, n int64) bool
 	// StartRead asks the kernel to begin reading [off, off+n) into the page cache.
 	StartRead(off, n int64)
 	// Load reads [off, off+n) into the page cache, and waits for it. A block (see BlockBytes) needs the least CPU time. The
