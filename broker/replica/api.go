@@ -146,7 +146,7 @@ type ReadOptions struct {
 	AnyReplica bool
 	// Remote allows a read from remote storage. Without it, the error for such offsets is partlog.ErrRemote.
 	Remote bool
-	// Verify checks the CRCs also of batches that this process has written or verified before.
+	// Verify checks the CRCs also of batches that were written or verified a moment ago.
 	Verify bool
 	// SkipCold returns no records instead of waiting for the disk. The reader must then call ReadResult.Load.
 	SkipCold bool

@@ -131,7 +131,7 @@ func TestFetchCountsOnlyInItsEpoch(t *testing.T) {
 	w.lead("t", 1, 2, 1, 2)
 	w.lead("t", 1, 1, 1, 2)
 	p, _ := w.m.Get(tp("t", 0))
-	err := p.recordFetch(p.log.Load(), &ReadOptions{From: 1, CurrentEpoch: 0, Follower: fetchOf(2), Wakes: new(Wakes)}, false)
+	err := p.recordFetch(p.log.Load(), &ReadOptions{From: 1, CurrentEpoch: 0, Follower: fetchOf(2), Wakes: new(Wakes)})
 	if !errors.Is(err, ErrFencedEpoch) || p.HighWatermark() != 0 {
 		t.Errorf("high watermark %d, %v", p.HighWatermark(), err)
 	}

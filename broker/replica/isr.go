@@ -22,8 +22,7 @@ type follower struct {
 	// joining is set when a follower outside the ISR has caught up. The high watermark then waits for it, or it could never
 	// join under load. That it was caught up before it left or restarted does not count: it may have much to copy.
 	joining bool
-	dropped bool  // only an impairment has kept the follower out of the ISR; see dropped_followers.go
-	repeats uint8 // see suspiciousRepeats
+	dropped bool // only an impairment has kept the follower out of the ISR; see dropped_followers.go
 	// brokerEpoch is the epoch of the broker process that fetches. Before version 15, a fetch request does
 	// not contain the epoch, and brokerEpoch is -1.
 	brokerEpoch int64
@@ -271,22 +270,4 @@ func (c *core) states(now int64) []FollowerState {
 		out[i] = FollowerState{f.id, f.inSync, f.start, f.end, now - f.caughtUpAt}
 	}
 	return out
-}
-
-// suspiciousRepeats is the number of fetches in a row at one offset after which the leader verifies the records. A follower
-// cannot tell the leader that it has found a wrong CRC; it only asks again.
-const suspiciousRepeats = 3
-
-// countRepeat must be called before onFetch. It reports whether the records must be verified.
-func (c *core) countRepeat(id ids.NodeID, from ids.Offset, hasRecords bool) bool {
-	for i := range c.followers {
-		if f := &c.followers[i]; f.id == id {
-			f.repeats++
-			if f.end != from || !hasRecords {
-				f.repeats = 0
-			}
-			return f.repeats >= suspiciousRepeats
-		}
-	}
-	return false
 }

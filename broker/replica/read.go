@@ -98,7 +98,7 @@ func (p *Partition) readLog(log *partlog.Log, o *ReadOptions) (res ReadResult, e
 	}
 	res.More = max(o.Start(), res.Slice.End) < res.Limit
 	if o.Follower != nil && o.Follower.FirstRead {
-		if err := p.recordFetch(log, o, res.Slice.Len > 0); err != nil {
+		if err := p.recordFetch(log, o); err != nil {
 			res.release()
 			if err == errUnverifiedStart { // the follower has no epoch, so it uses only the offset
 				res.Diverging, res.More, err = ids.OffsetAndEpoch{Offset: res.LogStart, Epoch: 0}, false, nil
@@ -152,8 +152,8 @@ func (c *core) cannotVerifyStart(o *ReadOptions) bool {
 
 // recordFetch stores the progress of a follower: the follower has all records before the offset
 // o.From. If more records are committed as a result, their producers are answered at once. Waiting
-// fetches that must be woken are added to the list o.Wakes. It sets o.Verify if the follower does not advance.
-func (p *Partition) recordFetch(log *partlog.Log, o *ReadOptions, hasRecords bool) error {
+// fetches that must be woken are added to the list o.Wakes.
+func (p *Partition) recordFetch(log *partlog.Log, o *ReadOptions) error {
 	x := p.conditions()
 	if !p.lockUnlessStalled() {
 		return errDiskHangs
@@ -166,7 +166,6 @@ func (p *Partition) recordFetch(log *partlog.Log, o *ReadOptions, hasRecords boo
 		p.mu.Unlock()
 		return errUnverifiedStart
 	}
-	o.Verify = o.Start() == o.From && !o.Follower.Held && p.core.countRepeat(o.Follower.ID, o.From, hasRecords)
 	_, ok := p.core.onFetch(o.Follower, o.From, &x)
 	if !ok {
 		p.mu.Unlock()
