@@ -303,18 +303,20 @@ func (q *Query) locate(toLoad *segment.Files) (reading, error) {
 	r.recent = l.hints != nil && seekOffset >= l.hints.recentFrom
 	r.seek, r.end, r.firstBase = r.pos, r.size, from
 	r.maxBytes = r.neededBytes(q)
-	switch {
-	case limit >= r.nextBase:
-		r.endOffset = r.nextBase
-	default:
-		r.endOffset = limit
-		pos, ok := l.hints.find(limit, s)
-		if r.end, r.limited = pos, !ok; !ok {
-			r.end, r.endOffset = r.size, -1
-		}
-	}
+	r.locateLimit()
 	r.file = f.Acquire()
 	return r, nil
+}
+
+// locateLimit moves the end of the slice to the offset limit, or leaves that to findLimit. Callers hold mu.
+func (r *reading) locateLimit() {
+	if r.limit >= r.nextBase {
+		r.endOffset = r.nextBase
+	} else if pos, ok := r.log.hints.find(r.limit, r.seg); ok {
+		r.end, r.endOffset = pos, r.limit
+	} else {
+		r.limited = true
+	}
 }
 
 // neededUnit is the step in which neededBytes grows. Reads of a few records each then share one verification.

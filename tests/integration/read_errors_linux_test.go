@@ -2,6 +2,7 @@ package integration
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -13,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/gregorbroker/gregor/node/cluster"
+	"github.com/gregorbroker/gregor/storage/segment"
 	"github.com/gregorbroker/gregor/storage/vfs"
 	"github.com/gregorbroker/gregor/tests/rig"
 )
@@ -129,4 +131,23 @@ func TestOpenSegmentsThatHaveBecomeShorterAreRepaired(t *testing.T) {
 			c.T.Error("the disk has failed")
 		}
 	})
+}
+
+// No reader meets the end of the file, because the append fills the gap with zeros.
+func TestSegmentThatHasBecomeShorterBeforeAnAppendIsRepaired(t *testing.T) {
+	c := startSending(t, false)
+	c.Must(os.Truncate(c.segment(6), 11*sentBytes/2))
+	c.Must(c.Client.ProduceSync(c.Ctx, &kgo.Record{Topic: "t", Value: []byte("fits")}).FirstErr())
+	c.Until("the repair", func() bool { return c.Logged("A damaged batch was replaced") > 0 })
+}
+
+// The changed page is in the cache, as if another program had read it from the disk.
+func TestRecordThatChangesAfterItWasWrittenIsRepaired(t *testing.T) {
+	c := startSending(t, false)
+	f, err := os.OpenFile(c.segment(6), os.O_WRONLY, 0)
+	c.Must(err)
+	_, err = f.WriteAt([]byte("9"), 5*sentBytes/2)
+	c.Must(errors.Join(err, f.Close()))
+	time.Sleep(segment.VerifiedForMs * time.Millisecond)
+	c.expectRecords()
 }
