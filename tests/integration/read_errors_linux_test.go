@@ -57,7 +57,7 @@ func (c sendingCluster) expectRecords() {
 	defer cancel()
 	for next := int64(0); next < sentRecords; {
 		for _, r := range client.PollFetches(ctx).Records() {
-			if r.Offset != next || string(r.Value) != sentValue(next) {
+			if r.Offset != next || next < sentRecords && string(r.Value) != sentValue(next) {
 				c.T.Fatalf("got a wrong record for offset %d", next)
 			}
 			next++
@@ -136,9 +136,10 @@ func TestOpenSegmentsThatHaveBecomeShorterAreRepaired(t *testing.T) {
 // No reader meets the end of the file, because the append fills the gap with zeros.
 func TestSegmentThatHasBecomeShorterBeforeAnAppendIsRepaired(t *testing.T) {
 	c := startSending(t, false)
-	c.Must(os.Truncate(c.segment(6), 11*sentBytes/2))
+	c.Must(os.Truncate(c.segment(6), 7*sentBytes/2))
 	c.Must(c.Client.ProduceSync(c.Ctx, &kgo.Record{Topic: "t", Value: []byte("fits")}).FirstErr())
-	c.Until("the repair", func() bool { return c.Logged("A damaged batch was replaced") > 0 })
+	c.Until("the repair of three batches", func() bool { return c.Logged("A damaged batch was replaced") >= 3 })
+	c.expectRecords()
 }
 
 // The changed page is in the cache, as if another program had read it from the disk.
