@@ -10,8 +10,8 @@
 //
 // # Invariants
 //
-//   - A load only saves waiting. Each read checks the page cache itself, so an outdated entry of the table returns no wrong
-//     records.
+//   - A load only saves waiting. Each read checks the page cache itself, and verifies what the load has not verified a
+//     moment ago. So an outdated entry of the table returns no wrong records.
 //   - A read that is Pending is followed by a call of Host.Loaded, unless the broker stops.
 //   - A reader gets its records after at most maxAttempts loads.
 //
