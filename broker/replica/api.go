@@ -130,6 +130,8 @@ type ReadOptions struct {
 	Isolation Isolation
 	// MinOneBatch allows the first batch to exceed MaxBytes. The batch is then returned completely.
 	MinOneBatch bool
+	// Enough lets the read end soon after this offset, unless it is 0. See partlog.Query.
+	Enough ids.Offset
 	// CurrentEpoch is the leader epoch that the reader knows; NoEpoch = not checked
 	// (KIP-320).
 	CurrentEpoch ids.LeaderEpoch
@@ -144,7 +146,7 @@ type ReadOptions struct {
 	AnyReplica bool
 	// Remote allows a read from remote storage. Without it, the error for such offsets is partlog.ErrRemote.
 	Remote bool
-	// Verify checks the CRCs also of batches that this process has written or verified before.
+	// Verify checks the CRCs also of batches that were written or verified a moment ago.
 	Verify bool
 	// SkipCold returns no records instead of waiting for the disk. The reader must then call ReadResult.Load.
 	SkipCold bool
