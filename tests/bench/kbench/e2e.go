@@ -42,7 +42,8 @@ func (l *latencies) quantiles() (n int, q [3]float64) {
 // of a record is its send time. Sending never waits for an answer, so a pause of the server delays no
 // later record.
 func endToEnd(ctx context.Context, o options) error {
-	cons, err := o.client(kgo.ConsumeTopics(o.topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+	from := kgo.NewOffset().AfterMilli(time.Now().UnixMilli()) // the topic may have the records of earlier rounds
+	cons, err := o.client(kgo.ConsumeTopics(o.topic), kgo.ConsumeResetOffset(from))
 	if err != nil {
 		return err
 	}

@@ -21,7 +21,7 @@ import (
 // The floor of flood is -rf processes. Each receives the same requests as a broker, checksums each batch, and appends it
 // to the file of its partition. With several processes, it sends the batches on to the others with sendfile, which do
 // the same, and waits for their answers before it answers. It decompresses batches, but has no index, and does not look
-// at records. With -config flush.messages=1 it also syncs; see sync_floor.go.
+// at records. It never syncs.
 //
 // A request is its size, one byte that is 1 from a client, and for each batch the partition, the size and the bytes.
 // The answer is one byte.
@@ -67,7 +67,7 @@ func (o options) withFloorLogs(f func(options, []led) error) error {
 	var inputs []io.Writer
 	o.pid = nil
 	for i := range o.rf {
-		p, err := startFloor(floorLogMode, "-dir", filepath.Join(dir, fmt.Sprint(i)), "-partitions", fmt.Sprint(o.partitions), "-config", o.config)
+		p, err := startFloor(floorLogMode, "-dir", filepath.Join(dir, fmt.Sprint(i)), "-partitions", fmt.Sprint(o.partitions))
 		if err != nil {
 			return err
 		}
@@ -92,16 +92,12 @@ func dialFloor(addr string) (sink, error) {
 }
 
 type floorSink struct {
-	conn       net.Conn
-	buf        []byte
-	fromLeader bool
+	conn net.Conn
+	buf  []byte
 }
 
 func (s *floorSink) send(partitions []led, batches [][]byte) error {
 	b := append(s.buf[:0], 0, 0, 0, 0, 1)
-	if s.fromLeader {
-		b[requestHead-1] = 0
-	}
 	for i, v := range batches {
 		b = binary.BigEndian.AppendUint32(b, uint32(partitions[i].partition))
 		b = append(binary.BigEndian.AppendUint32(b, uint32(len(v))), v...)
@@ -147,9 +143,6 @@ func floorLog(_ context.Context, o options) error {
 	}
 	go closeWithParent(l)
 	peers := strings.Fields(strings.Replace(" "+strings.TrimSpace(line)+" ", " "+l.Addr().String()+" ", " ", 1))
-	if o.config == "flush.messages=1" {
-		return serveSynced(l, files, peers)
-	}
 	return serveEach(l, func(c net.Conn) error {
 		s := floorSession{files: files, peers: peers, readers: map[uint32]*os.File{}}
 		return s.serve(c)

@@ -46,6 +46,9 @@
 //	upload    puts the sealed segments of the folder -dir into the bucket with the URL -b [its own CPU time]
 //	download  reads the remote segments of a topic from that bucket, with -clients requests of -size bytes at a time
 //	floor     only receives, checksums, writes and sends data back; baseline of a broker's work [CPU time]
+//	disk-rate writes and syncs -bytes bytes for each of -rf replicas, without a server [rate of the disk]
+//	disk-sync overwrites and syncs one block -n times [time of one fsync]
+//	volume    mounts a simulated volume at -dir, with -rate transfers/s, -mbps MB/s and the latency -d, until its input ends
 //
 // Every mode prints one line of key=value figures. Each run needs a new topic. The server's CPU and
 // memory are read from /proc, so -pid works on Linux only; without -pid these figures are zero.
@@ -103,7 +106,7 @@ func parse(args []string) options {
 	fs.IntVar(&o.clients, "clients", 1, "producers or share consumers at once")
 	fs.IntVar(&o.partitions, "partitions", 6, "partitions of a topic")
 	fs.IntVar(&o.rf, "rf", 1, "replication factor")
-	fs.StringVar(&o.dir, "dir", "", "folder to write to (floor-ack) or to read (files-floor)")
+	fs.StringVar(&o.dir, "dir", "", "folder to write to (floor-ack, disk-rate, disk-sync), to read (files-floor) or to mount (volume)")
 	fs.StringVar(&o.address, "address", "", "file to write the address to (floor-ack)")
 	fs.StringVar(&o.cold, "cold", "", "file to read as well (floor-ack)")
 	fs.StringVar(&o.copy, "copy", "", "file to copy -cold to (floor-ack)")
@@ -141,7 +144,7 @@ func main() {
 		"batches": batches, "flood": flood, "flood-floor": floodFloor, floorLogMode: floorLog, "fetch": fetchAll, "fan-out": fanOut, "touch": touch, "steady": steady,
 		"steady-floor": steadyFloor, "fan-out-floor": fanOutFloor, floorFanMode: floorFan, "careless": beCareless,
 		"files-floor": filesFloor, floorFilesMode: floorFiles,
-		"sessions": sessions, "growth": measureGrowth,
+		"sessions": sessions, "growth": measureGrowth, "disk-rate": diskRate, "disk-sync": diskSync, "volume": volume,
 	}
 	if len(os.Args) < 2 || modes[os.Args[1]] == nil {
 		fmt.Fprintln(os.Stderr, "usage: kbench", strings.Join(slices.Sorted(maps.Keys(modes)), "|"), "[flags]")
