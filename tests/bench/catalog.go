@@ -12,6 +12,7 @@ const (
 	latency      = "latency"
 	footprint    = "footprint"
 	replicated   = "replicated"
+	volumes      = "volumes"
 	failures     = "failures"
 	groups       = "groups"
 	controller   = "controller"
@@ -27,18 +28,27 @@ const (
 
 // stages returns all measurements in the order in which they are made.
 func stages() []stage {
-	return []stage{
+	return append([]stage{
 		{measurements: slices.Concat(throughputOfOneNode(), requestsOfOneNode(), []measurement{
-			// These are the last of their stage, because their topic is not deleted.
+			// These are the last of their stage, because their topics are not deleted.
+			{name: "e2e-1000", subject: latency, run: onNode(wideEndToEnd), disk: oneSync, kafka: afterWarmUp, rows: []row{
+				shows("ack_p50_ms", "2,000 records/s, 1,000 partitions: acknowledged, p50", "ms", afterSyncs(1)),
+				shows("ack_p99_ms", "… p99", "ms", afterSyncs(1)),
+			}},
+			{name: "small-batches-1000", subject: throughput, run: onNode(wideBatches), disk: diskRate(1), kafka: afterWarmUp, rows: []row{
+				shows("cpu_s_per_gib", "4 KiB batches, 1,000 partitions, 50 clients: CPU", "s/GiB", syncedCPU()...),
+				shows("MBps", "… rate", "MB/s", syncedRate()...),
+			}},
 			{name: "small-batches", subject: throughput, run: onNode(smallBatches("flood")), floor: floodFloor(1, smallBatchFlags()), kafka: afterWarmUp, rows: []row{
-				shows("cpu_s_per_gib", "4 KiB batches, 2,000 partitions, 50 clients: CPU", "s/GiB", atMost(1.5).times(floor)),
+				shows("cpu_s_per_gib", "4 KiB batches, 2,000 partitions, 50 clients: CPU", "s/GiB", atMost(1.5).times(floor).withoutFsync()),
 				shows("MBps", "… rate", "MB/s"),
 			}},
 			{name: "small-batches-franz", subject: throughput, run: onNode(smallBatches("batches")), floor: floodFloor(1, smallBatchFlags()), kafka: afterWarmUp, byName: true, rows: []row{
-				shows("cpu_s_per_gib", "4 KiB batches of franz-go, 2,000 partitions, 50 clients: CPU", "s/GiB", atMost(1.5).times(floor)),
+				shows("cpu_s_per_gib", "4 KiB batches of franz-go, 2,000 partitions, 50 clients: CPU", "s/GiB", atMost(1.5).times(floor).withoutFsync()),
 			}},
 		})},
 		{measurements: ofThreeNodes()},
+		{measurements: ofEndedNodes()},
 		ofProduction(),
 		{measurements: []measurement{ofLimitedProduction()}},
 		ofSerialShares(),
@@ -53,7 +63,7 @@ func stages() []stage {
 		{measurements: ofNewNodes()},
 		{apart: true, measurements: []measurement{
 			{name: "idle-15k", subject: replicated, run: onFilledCluster(idleWithManyPartitions(100)), floor: writeSlowlyFloor, rate: 100, rows: []row{
-				shows("cpu_pct", "15,000 partitions and 100 records/s: CPU of all nodes, of one core", "%", atMost(1.5).times(floor)),
+				shows("cpu_pct", "15,000 partitions and 100 records/s: CPU of all nodes, of one core", "%", atMost(1.5).times(floor).withoutFsync()),
 			}},
 			{name: "idle-15k-slow", subject: replicated, run: onFilledCluster(idleWithManyPartitions(3)), rate: 3, rows: []row{
 				shows("cpu_pct", "15,000 partitions and 3 records/s: CPU of all nodes, of one core", "%"),
@@ -66,7 +76,7 @@ func stages() []stage {
 		}},
 		{measurements: slices.Concat(ofTieredStorage(), ofMirror(), ofLongRuns())},
 		ofDelayedLinks(),
-	}
+	}, ofVolumes()...)
 }
 
 func measurements() (all []measurement) {
@@ -79,13 +89,13 @@ func measurements() (all []measurement) {
 func throughputOfOneNode() []measurement {
 	codec := func(name string) measurement {
 		return measurement{name: "codecs-" + name, subject: throughput, run: onNode(compressed(name)), floor: floodFloor(1, codecFlags(name)), kafka: afterWarmUp, rows: []row{
-			shows("cpu_s_per_gib", "200 bytes of JSON, "+name+": CPU", "s/GiB", atMost(1.3).times(floor)),
+			shows("cpu_s_per_gib", "200 bytes of JSON, "+name+": CPU", "s/GiB", atMost(1.3).times(floor).withoutFsync()),
 		}}
 	}
 	return []measurement{
-		{name: "produce", subject: throughput, run: onNode(produce(1)), floor: transferFloor, rows: []row{
-			shows("cpu_s_per_gib", "produce 1 KiB records in large batches: CPU", "s/GiB", atMost(1.15).times(floor)).withFloor("in_cpu_s_per_gib"),
-			shows("MBps", "… rate", "MB/s").withFloor("in_MBps"),
+		{name: "produce", subject: throughput, run: onNode(produce(1)), floor: transferFloor, disk: diskRate(1), rows: []row{
+			shows("cpu_s_per_gib", "produce 1 KiB records in large batches: CPU", "s/GiB", syncedCPU(atMost(1.15).times(floor).withoutFsync())...).withFloor("in_cpu_s_per_gib"),
+			shows("MBps", "… rate", "MB/s", syncedRate()...).withFloor("in_MBps"),
 			shows("rss_mib", "… memory afterwards", "MiB", atMost(100)),
 		}},
 		{name: "produce-100b", subject: throughput, run: onNode(produce(4, "-size", "100")), kafka: afterWarmUp, rows: []row{
@@ -110,9 +120,9 @@ func requestsOfOneNode() []measurement {
 		return []row{shows("krec_s", "share group, "+consumers, "krec/s", atLeast(2).times(kafka)), shows("cpu_us", "… CPU of a record", "µs", partOfKafka(3))}
 	}
 	return []measurement{
-		{name: "e2e", subject: latency, run: onNode(endToEnd), kafka: afterWarmUp, rows: []row{
-			shows("ack_p50_ms", "2,000 records/s: acknowledged, p50", "ms"),
-			shows("ack_p99_ms", "… p99", "ms"),
+		{name: "e2e", subject: latency, run: onNode(endToEnd), disk: oneSync, kafka: afterWarmUp, rows: []row{
+			shows("ack_p50_ms", "2,000 records/s, one partition: acknowledged, p50", "ms", afterSyncs(1)),
+			shows("ack_p99_ms", "… p99", "ms", afterSyncs(1)),
 			shows("ack_p999_ms", "… p99.9", "ms"),
 			shows("e2e_p50_ms", "… consumed, p50", "ms"),
 			shows("e2e_p99_ms", "… consumed, p99", "ms"),
@@ -141,9 +151,9 @@ func requestsOfOneNode() []measurement {
 			shows("kcommits_per_core_s", "metadata commits: per second of CPU", "k"),
 			shows("kcommits_s", "… rate", "k/s"),
 		}},
-		{name: "txn", subject: txns, run: onNode(transactions), kafka: afterWarmUps, rows: []row{
+		{name: "txn", subject: txns, run: onNode(transactions), disk: oneSync, kafka: afterWarmUps, rows: []row{
 			shows("rate", "transactions of 10 records, one after another", "1/s"),
-			shows("p50_ms", "… each, p50", "ms"),
+			shows("p50_ms", "… each, p50", "ms", afterSyncs(3)),
 			shows("cpu_us", "… CPU of a transaction", "µs", partOfKafka(10)),
 		}},
 		{name: "txn-produce", subject: txns, run: onNode(transactionalProduce), byName: true, rows: []row{
@@ -168,25 +178,36 @@ func workerRows(nodes string) []row {
 
 func ofThreeNodes() []measurement {
 	return []measurement{
-		{name: "replicated-produce", subject: replicated, run: onCluster(replicatedProduce), floor: floodFloor(3, largeBatchFlags()), kafka: afterWarmUp, rows: []row{
-			shows("cpu_s_per_gib", "three replicas, acks=all, large batches: CPU of all nodes", "s/GiB", atMost(1.3).times(floor)),
-			shows("MBps", "… rate", "MB/s"),
+		{name: "replicated-produce", subject: replicated, run: onCluster(replicatedProduce), floor: floodFloor(3, largeBatchFlags()), disk: diskRate(3), kafka: afterWarmUp, rows: []row{
+			shows("cpu_s_per_gib", "three replicas, acks=all, large batches: CPU of all nodes", "s/GiB", syncedCPU(atMost(1.3).times(floor).withoutFsync())...),
+			shows("MBps", "… rate", "MB/s", syncedRate()...),
 		}},
-		{name: "replicated-flush", subject: replicated, run: onCluster(replicatedFlush), floor: floodFloor(3, flushFlags()), kafka: afterWarmUp, rows: []row{
-			shows("MBps", "flush.messages=1, 4 KiB batches, 24 partitions, 20 clients", "MB/s", atLeast(15).times(kafka)),
+		{name: "same-promise", subject: replicated, run: onCluster(samePromise), kafka: afterWarmUp, rows: []row{
+			shows("MBps", "both sync, Kafka with flush.messages=1: 4 KiB batches, 24 partitions, 20 clients", "MB/s", atLeast(10).times(kafka)),
 		}},
-		{name: "txn-replicated", subject: txns, run: onCluster(replicatedTransactions), kafka: afterWarmUps, rows: []row{
+		{name: "txn-replicated", subject: txns, run: onCluster(replicatedTransactions), disk: oneSync, kafka: afterWarmUps, rows: []row{
 			shows("rate", "three replicas: transactions of 10 records, one after another", "1/s"),
+			shows("p50_ms", "… each, p50", "ms", afterSyncs(3)),
 			shows("cpu_us", "… CPU of a transaction on all nodes", "µs"),
 		}},
 		{name: "worker-replicated", subject: queues, run: onCluster(workerOnCluster), kafka: noRound, rows: workerRows("three nodes")},
-		{name: "replicated-latency", subject: latency, run: onCluster(replicatedLatency(100)), kafka: afterWarmUps, rows: []row{
-			shows("ack_p50_ms", "three replicas, 100 records/s: acknowledged, p50", "ms"),
-			shows("ack_p99_ms", "… p99", "ms"),
+		{name: "replicated-latency", subject: latency, run: onCluster(replicatedLatency(100)), disk: oneSync, kafka: afterWarmUps, rows: []row{
+			shows("ack_p50_ms", "three replicas, 100 records/s: acknowledged, p50", "ms", afterSyncs(1)),
+			shows("ack_p99_ms", "… p99", "ms", afterSyncs(1)),
 		}},
 		{name: "replicated-topics", subject: controller, run: onCluster(replicatedTopics), kafka: oneRound, byName: true, rows: []row{
 			shows("ready_s", "three replicas: 500 topics × 10 partitions have leaders", "s"),
 		}},
+		// This is the last of its stage, because its topic is not deleted.
+		{name: "replicated-small", subject: replicated, run: onCluster(replicatedWideBatches), disk: diskRate(3), kafka: afterWarmUp, rows: []row{
+			shows("cpu_s_per_gib", "three replicas, 4 KiB batches, 1,000 partitions, 50 clients: CPU of all nodes", "s/GiB", syncedCPU()...),
+			shows("MBps", "… rate", "MB/s", syncedRate()...),
+		}},
+	}
+}
+
+func ofEndedNodes() []measurement {
+	return []measurement{
 		{name: "replicated-kill", subject: failures, run: onCluster(killedNodes), kafka: oneRound, rows: []row{
 			shows("broker_ms", "kill -9 of a broker: longest pause of acknowledgements", "ms"),
 			shows("controller_ms", "… of the active controller and broker in one", "ms"),
@@ -206,7 +227,7 @@ func ofNewNodes() []measurement {
 			shows("program_mb", "program; Kafka: its jars, without a JVM", "MB"),
 		}},
 		{name: "fixture", subject: footprint, run: fixture, rows: []row{
-			shows("one_ms", "a test in Python: from its fixture to the first acknowledged record", "ms", partOfKafka(20)),
+			shows("one_ms", "a test in Python, without fsync: from its fixture to the first acknowledged record", "ms", partOfKafka(20)),
 			shows("three_ms", "… with three nodes", "ms", partOfKafka(10)),
 		}},
 		{name: "silent-machine", subject: failures, run: silentMachine, kafka: noRound, byName: true, rows: []row{
@@ -227,7 +248,7 @@ func ofNewNodes() []measurement {
 			shows("cpu_s", "… CPU", "s"),
 		}},
 		{name: "recovery", subject: failures, run: recovery, kafka: oneRound, rows: []row{
-			shows("ready_s", "start after kill -9, payload not flushed: ready", "s"),
+			shows("ready_s", "start after kill -9, right after the payload was written: ready", "s"),
 			shows("served_s", "… the last record of every partition is read", "s"),
 			shows("cpu_s", "… CPU until then", "s"),
 		}},

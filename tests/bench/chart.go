@@ -22,7 +22,7 @@ func charts() []chart {
 	cpu := func(label, name string) barGroup { return barGroup{label, figureRef{name, "cpu_s_per_gib"}} }
 	return []chart{
 		{"cpu", "CPU time of the servers for one GiB", []barGroup{
-			cpu("produce, large batches", "produce"), cpu("4 KiB batches, 2,000 partitions", "small-batches"), cpu("gzip", "codecs-gzip"),
+			cpu("produce, large batches", "produce"), cpu("4 KiB batches, 1,000 partitions", "small-batches-1000"), cpu("gzip", "codecs-gzip"),
 			cpu("zstd", "codecs-zstd"), cpu("consume", "consume"), cpu("produce, three replicas", "replicated-produce"),
 		}},
 		{"latency", "Time until a record is acknowledged", []barGroup{
@@ -61,7 +61,7 @@ func (c chart) svg(rs *results) string {
 			if v := medians[bar.column]; !math.IsNaN(v) {
 				length := max(1, int(v/most*longest))
 				body += fmt.Sprintf(`<rect x="%d" y="%d" width="%d" height="16" fill="%s"/><text x="%d" y="%d">%s %s %s</text>`+"\n",
-					left, y, length, bar.colour, left+length+6, y+13, bar.name, number(v, 3), html.EscapeString(r.unit))
+					left, y, length, bar.colour, left+length+6, y+13, bar.name, number(v, 3), html.EscapeString(r.unit)+rs.mark(m.name, bar.column))
 				y += barStep
 			}
 		}

@@ -36,6 +36,7 @@ type cluster struct {
 	network *node.Network // nil for loopback
 	proxies []*loopback.Relay
 	secured []string // the addresses for clients that log in
+	volumes []*volume
 }
 
 // onNewCluster returns a measurement on a cluster that has done nothing before.
@@ -77,6 +78,13 @@ func (c *cluster) start(sw node.Software) (err error) {
 		if c.zoned {
 			s.Override("broker.rack=" + zoneOf(s.ID()))
 		}
+		if c.disks == ownVolumes {
+			v, err := c.moveToVolume(s)
+			if err != nil {
+				return err
+			}
+			c.volumes = append(c.volumes, v)
+		}
 	}
 	if err := c.nodes.Start(); err != nil {
 		return err
@@ -88,6 +96,12 @@ func (c *cluster) start(sw node.Software) (err error) {
 func (c *cluster) close() {
 	if c.cl != nil {
 		c.cl.Close()
+	}
+	for _, s := range c.nodes {
+		_ = s.Kill() // it fails if the node does not run
+	}
+	for _, v := range c.volumes {
+		v.close()
 	}
 	c.nodes.Close()
 	for _, p := range c.proxies {

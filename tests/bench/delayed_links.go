@@ -20,7 +20,7 @@ func ofDelayedLinks() stage {
 	flooded := onDelayedCluster(regions, produceToOnePartition)
 	return stage{measurements: []measurement{
 		{name: "delayed-produce", subject: replicated, run: flooded, kafka: afterWarmUp, rows: []row{
-			shows("MBps", "40 ms between brokers, one partition, acks=all", "MB/s", atLeast(5).times(kafka)),
+			shows("MBps", "40 ms between brokers, one partition, acks=all", "MB/s", atLeast(5).times(kafka).withoutFsync()),
 		}},
 		{name: "delayed-latency-40ms", subject: latency, run: paced, kafka: afterWarmUps, rows: []row{
 			shows("ack_p50_ms", "40 ms between brokers, 80 records/s: acknowledged, p50", "ms"),
@@ -42,12 +42,21 @@ func produceToOnePartition(c *cluster) (figures, error) {
 	return c.kb("flood", append(largeBatchFlags(), "-t", topic, "-partitions", "1", "-clients", "2")...)
 }
 
-// links describes the connections of a cluster.
+// links describes the connections of a cluster, also those to its disks.
 type links struct {
 	roundTrip    time.Duration // that proxies add between brokers
 	certificates string        // the folder of securedSettings; "" for plaintext
 	logins       bool          // see addLoginListener; it excludes the other fields
+	disks        disks
 }
+
+// disks says where the nodes of a cluster store their data.
+type disks int
+
+const (
+	sharedDisk disks = iota // in the temporary folder
+	ownVolumes              // each on a simulated cloud volume
+)
 
 // delayLinks starts a proxy for a node, and returns the properties that make the other brokers use it.
 func (c *cluster) delayLinks(s *node.Server) ([]string, error) {

@@ -71,8 +71,7 @@ func (l *lab) set(topic, key, value string) error {
 }
 
 // recovery is a measurement: it kills a server right after records were written, and measures how long
-// the next start takes. Segments are flushed when they roll, so with default sizes all records are in
-// active segments that were not flushed.
+// the next start takes. With default sizes, all records are in active segments.
 func recovery(b *bench, sw node.Software) (figures, error) {
 	l, err := b.lab(sw, nil)
 	if err != nil {
@@ -89,23 +88,28 @@ func recovery(b *bench, sw node.Software) (figures, error) {
 	if err := l.Kill(); err != nil {
 		return nil, err
 	}
+	return restart(l.Server, topic)
+}
+
+// restart starts a node that has crashed, and measures the time until it serves a topic.
+func restart(s *node.Server, topic string) (figures, error) {
 	begin := time.Now()
-	if err := l.Start(); err != nil {
+	if err := s.Start(); err != nil {
 		return nil, err
 	}
 	ready := time.Since(begin)
-	if err := l.readEnds(topic); err != nil {
+	if err := readEnds(s, topic); err != nil {
 		return nil, err
 	}
-	f := figures{"ready_s": ready.Seconds(), "served_s": time.Since(begin).Seconds(), "cpu_s": cpuSeconds(l.PID())}
+	f := figures{"ready_s": ready.Seconds(), "served_s": time.Since(begin).Seconds(), "cpu_s": cpuSeconds(s.PID())}
 	return f, nil
 }
 
 // readEnds reads the last record of every partition.
-func (l *lab) readEnds(topic string) error {
+func readEnds(s *node.Server, topic string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	defer cancel()
-	cl, err := kgo.NewClient(kgo.SeedBrokers(l.Addr()), kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd().Relative(-1)))
+	cl, err := kgo.NewClient(kgo.SeedBrokers(s.Addr()), kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd().Relative(-1)))
 	if err != nil {
 		return err
 	}

@@ -35,7 +35,7 @@ import (
 
 var (
 	only   = flag.String("only", "", "comma-separated names of measurements, or beginnings of names; the page is then written only with -update")
-	which  = flag.String("servers", "apache,gregor", "servers to measure; the page is written with both only")
+	which  = flag.String("servers", "apache,gregor,unsynced", "servers to measure; unsynced is gregor with gregor.fsync.enable=false; the page needs the first two")
 	rounds = flag.Int("rounds", pageRounds, "rounds, of which the median counts; the page is written with at least 3 only")
 	mib    = flag.Int64("bytes", 1024, "MiB of payload that a throughput run moves at most")
 	binary = flag.String("binary", "", "gregor's binary (default bin/gregor)")
@@ -43,6 +43,9 @@ var (
 	resume = flag.Bool("resume", false, "continue the run whose results are in .cache")
 	render = flag.Bool("render", false, "write the pages from published.json, and measure nothing")
 	update = flag.Bool("update", false, "replace the rows of the measurements of -only in the pages")
+
+	earlierBinary = flag.String("earlier", "", "a release of gregor that did not sync, for the goals that compare with it")
+	keepKafka     = flag.Bool("keep-kafka", false, "with -update, keep Kafka's published figures if they are from such a machine")
 )
 
 // pageRounds is the least number of rounds that gives a median and a spread.
@@ -65,7 +68,7 @@ func main() {
 type bench struct {
 	root, kbench, gregor string
 	home                 apache.Home
-	software             []node.Software // Apache Kafka, then gregor
+	software             []node.Software // Apache Kafka, then gregor and its variants
 	run                  int             // a number that makes the names of new topics unique
 	current              string          // the name of the measurement
 	profiled             int             // runs of kbench that could save profiles
@@ -96,7 +99,7 @@ func run() error {
 	if err := b.prepare(); err != nil {
 		return err
 	}
-	isComparable := len(b.software) == 2 && *rounds >= pageRounds && *filledTopics == defaultFilledTopics && *profileDir == ""
+	isComparable := strings.HasPrefix(*which, kafka+","+gregor) && *rounds >= pageRounds && *filledTopics == defaultFilledTopics && *profileDir == ""
 	if *update && !isComparable {
 		return errors.New("-update needs both servers and three rounds: leave out -servers, -rounds, -topics and -profile")
 	}
@@ -107,6 +110,13 @@ func run() error {
 	rs, err := b.openResults(saved)
 	if err != nil {
 		return err
+	}
+	if *keepKafka {
+		published, err := loadPublished(root)
+		if err != nil {
+			return err
+		}
+		published.keepKafka(rs, stages)
 	}
 	defer b.shared.removeFolders() // after the results are out: this takes long
 	if err := b.measureAll(stages, rs); err != nil {
@@ -147,8 +157,10 @@ func (b *bench) prepare() (err error) {
 		case name == kafka:
 			b.home, err = apache.FetchRelease(filepath.Join(b.root, ".cache"), apache.Followed)
 			sw = b.home.Software("1G")
+		case name == unsynced:
+			sw = withoutFsync(sw)
 		case name != gregor:
-			err = fmt.Errorf("-servers: %q is neither apache nor gregor", name)
+			err = fmt.Errorf("-servers: %q is none of apache, gregor and unsynced", name)
 		case *profileDir != "":
 			sw, err = withHTTP(sw), os.MkdirAll(*profileDir, 0o755)
 		}
@@ -157,5 +169,19 @@ func (b *bench) prepare() (err error) {
 		}
 		b.software = append(b.software, sw)
 	}
+	if *earlierBinary != "" {
+		sw := node.Gregor(*earlierBinary)
+		sw.Name = earlier
+		b.software = append(b.software, sw)
+	}
 	return nil
+}
+
+func withoutFsync(sw node.Software) node.Software {
+	server := sw.Server
+	sw.Name = unsynced
+	sw.Server = func(config string, overrides ...string) *exec.Cmd {
+		return server(config, append([]string{"gregor.fsync.enable=false"}, overrides...)...)
+	}
+	return sw
 }

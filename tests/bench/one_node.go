@@ -126,7 +126,15 @@ func compressed(codec string) func(*bench, *node.Server) (figures, error) {
 }
 
 func endToEnd(b *bench, s *node.Server) (figures, error) {
-	f, err := b.onTopic(s, "e2e", "-rate", "2000", "-d", "5s")
+	topic, err := b.newTopic(s, "-partitions", "1")
+	if err != nil {
+		return nil, err
+	}
+	return b.endToEndIn(s, topic)
+}
+
+func (b *bench) endToEndIn(s *node.Server, topic string) (figures, error) {
+	f, err := b.kb(s, "e2e", "-t", topic, "-rate", "2000", "-d", "5s")
 	return checkQueue(f, 0), err
 }
 

@@ -94,6 +94,8 @@ func pageLine(rs *results, line string) (string, error) {
 	switch word {
 	case "@setup":
 		return rs.runs.table(), nil
+	case "@marks":
+		return legend(table(rs, measurements())), nil
 	case "@table":
 		return tableOf(rs, slices.DeleteFunc(measurements(), func(m measurement) bool { return m.subject != argument }), false), nil
 	case "@rows":
@@ -136,9 +138,9 @@ func missedBy(rs *results, m measurement) (out []string) {
 			if g.verdict(medians) != missed {
 				continue
 			}
-			got := number(medians[gregor], 3) + " " + r.unit
+			got := number(medians[g.column()], 3) + " " + r.unit
 			if g.of != "" {
-				got = number(medians[gregor]/medians[g.of], 3) + " ×"
+				got = number(medians[g.column()]/medians[g.of], 3) + " ×"
 			}
 			out = append(out, got+" instead of "+g.text)
 		}
@@ -168,7 +170,7 @@ func remarks(rs *results, causes map[string]string) (out []string) {
 		switch goals := missedBy(rs, m); {
 		case len(goals) > 0 && causes[m.name] == "":
 			out = append(out, fmt.Sprintf("%s has %s, and no cause: add it to tests/bench/causes.txt", m.name, goals[0]))
-		case len(goals) == 0 && causes[m.name] != "" && len(rs.series(m.name, gregor).Rounds) > 0:
+		case len(goals) == 0 && causes[m.name] != "" && len(rs.series(m.name, gregor).Rounds) > 0 && !lacksUnsynced(rs, m):
 			out = append(out, m.name+" has missed no goal: remove its cause from tests/bench/causes.txt")
 		}
 		if slower := m.name + "-slow"; rs.kafkaOverloaded(m) && len(rs.series(slower, kafka).Rounds) == 0 {
@@ -176,6 +178,11 @@ func remarks(rs *results, causes map[string]string) (out []string) {
 		}
 	}
 	return out
+}
+
+// lacksUnsynced reports whether a measurement has goals for gregor without fsync, but no figures for them.
+func lacksUnsynced(rs *results, m measurement) bool {
+	return !m.skips(unsynced, 0) && !rs.series(m.name, unsynced).made()
 }
 
 // figureRef names a row: a measurement and one of its figures.
@@ -206,9 +213,9 @@ func headlines(rs *results) string {
 		refs = append(refs, h.figureRef)
 		m, r := h.find()
 		if v := rs.medians(m, r); !math.IsNaN(v[kafka] + v[gregor]) {
-			text += fmt.Sprintf("| %s (%s) | %s | %s |\n", h.label, r.unit, number(v[kafka], 3), number(v[gregor], 3))
+			text += fmt.Sprintf("| %s (%s) | %s | %s |\n", h.label, r.unit, number(v[kafka], 3)+rs.mark(m.name, kafka), number(v[gregor], 3)+rs.mark(m.name, gregor))
 		}
 	}
-	return text + fmt.Sprintf("\nMeasured %s. [Benchmarks](%s) describes the method, the longer pause when a machine dies, and where Kafka wins.\n",
-		strings.Join(rs.runs.origins(refs), "; "), pageFile)
+	return text + fmt.Sprintf("\nMeasured %s. Both servers have their defaults, so only gregor syncs records before it acknowledges them. [Benchmarks](%s) describes the method, the longer pause when a machine dies, and where Kafka wins.\n",
+		strings.Join(rs.runs.origins(refs), "; "), pageFile) + legend(text)
 }

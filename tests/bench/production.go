@@ -34,14 +34,14 @@ const (
 
 func ofProduction() stage {
 	return stage{apart: true, measurements: []measurement{
-		{name: "production", subject: production, run: onSecuredCluster(withFranzGo), kafka: afterWarmUps, rate: float64(*productionRate), rows: []row{
-			shows("cpu_pct", "three nodes with TLS, SCRAM, ACLs and 1,000 partitions: CPU, of one core", "%", partOfKafka(3)),
-			shows("ack_p99_ms", "… acknowledged, p99", "ms", partOfKafka(3)),
-			shows("rss_mib", "… memory", "MiB", partOfKafka(5)),
+		{name: "production", subject: production, run: onSecuredCluster(sharedDisk, withFranzGo), kafka: afterWarmUps, rate: float64(*productionRate), rows: []row{
+			shows("cpu_pct", "three nodes with TLS, SCRAM, ACLs and 1,000 partitions: CPU, of one core", "%", partOfKafka(3).withoutFsync()),
+			shows("ack_p99_ms", "… acknowledged, p99", "ms", partOfKafka(3).withoutFsync()),
+			shows("rss_mib", "… memory", "MiB", partOfKafka(5).withoutFsync()),
 			shows("ack_p50_ms", "… acknowledged, p50", "ms"),
 			shows("e2e_p99_ms", "… consumed, p99", "ms"),
 		}},
-		{name: "production-tools", subject: production, run: onSecuredCluster(withKafkasTools), kafka: afterWarmUp, byName: true, rows: []row{
+		{name: "production-tools", subject: production, run: onSecuredCluster(sharedDisk, withKafkasTools), kafka: afterWarmUp, byName: true, rows: []row{
 			shows("cpu_pct", "the same cluster with Kafka's performance tools: CPU, of one core", "%"),
 			shows("ack_p99_ms", "… acknowledged, p99", "ms"),
 			shows("rss_mib", "… memory", "MiB"),
@@ -51,7 +51,7 @@ func ofProduction() stage {
 
 // onSecuredCluster returns a measurement on three nodes with 2 ms between them. Nodes show each other certificates, and the measured
 // clients log in with SCRAM over TLS. The plaintext listener only serves the preparation.
-func onSecuredCluster(measure func(*cluster) (figures, error)) func(*bench, node.Software) (figures, error) {
+func onSecuredCluster(on disks, measure func(*cluster) (figures, error)) func(*bench, node.Software) (figures, error) {
 	return func(b *bench, sw node.Software) (figures, error) {
 		if c := b.shared.clusters[sw.Name]; c != nil {
 			return measure(c)
@@ -61,7 +61,7 @@ func onSecuredCluster(measure func(*cluster) (figures, error)) func(*bench, node
 		if err != nil {
 			return nil, err
 		}
-		c, err := b.sharedCluster(sw, settings, links{roundTrip: 2 * time.Millisecond, certificates: dir})
+		c, err := b.sharedCluster(sw, settings, links{roundTrip: 2 * time.Millisecond, certificates: dir, disks: on})
 		if err == nil {
 			c.filled = true
 			err = c.prepareProduction()
@@ -134,11 +134,13 @@ func (c *cluster) newGroups() string {
 	return fmt.Sprint(productionTopic, "-", c.run)
 }
 
-// withFranzGo has batches of 10 to 42 KB of JSON, which lz4 compresses to between 4 and 16 KiB.
-func withFranzGo(c *cluster) (figures, error) {
+func withFranzGo(c *cluster) (figures, error) { return c.productionLoad(15 * time.Second) }
+
+// productionLoad has batches of 10 to 42 KB of JSON, which lz4 compresses to between 4 and 16 KiB.
+func (c *cluster) productionLoad(d time.Duration) (figures, error) {
 	return c.kb("batches", "-b", strings.Join(c.secured, ","), "-ca", filepath.Join(c.certificates, "ca.pem"), "-login", productionUser+":"+certs.Password,
 		"-t", productionTopic, "-partitions", productionPartitions, "-clients", "50", "-n", fmt.Sprint(productionGroups), "-group", c.newGroups(),
-		"-compression", "lz4", "-size", "200", "-least-batch", "10000", "-batch", "42000", "-rate", fmt.Sprint(*productionRate), "-warm", "8s", "-d", "15s")
+		"-compression", "lz4", "-size", "200", "-least-batch", "10000", "-batch", "42000", "-rate", fmt.Sprint(*productionRate), "-warm", "8s", "-d", d.String())
 }
 
 // steadyP99 finds the percentile in the last summary of kafka-producer-perf-test.sh, which leaves out the warm-up.

@@ -7,10 +7,11 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 )
 
 // publishedFile contains the figures from which the pages are rendered. A complete run takes hours, so a later run may
-// replace single measurements. Both servers of one measurement always come from the same run.
+// replace single measurements. Both servers of one measurement come from the same run, unless the pages mark them.
 const publishedFile = "tests/bench/published.json"
 
 // runs is the content of publishedFile, oldest first. Each measurement is in one run.
@@ -35,6 +36,48 @@ func (all *runs) add(latest *results) {
 		}
 	}
 	*all = slices.DeleteFunc(append(*all, latest), func(rs *results) bool { return len(rs.Series) == 0 })
+}
+
+// keepKafka gives a new run those figures of Apache Kafka that were measured in the same way on such a machine.
+// The run then makes no rounds for them.
+func (all runs) keepKafka(latest *results, stages []stage) {
+	ofKafka := func(s setup) setup {
+		return setup{Cores: s.Cores, System: s.System, Kafka: s.Kafka, Java: s.Java, Rounds: s.Rounds, MiB: s.MiB}
+	}
+	for _, rs := range all {
+		for _, s := range stages {
+			for _, m := range s.measurements {
+				old := rs.Series[m.name][kafka]
+				if old != nil && len(old.Rounds) > 0 && old.Failure == "" && ofKafka(rs.Setup) == ofKafka(latest.Setup) {
+					*latest.series(m.name, kafka) = series{Rounds: old.Rounds, Seconds: old.Seconds, Kept: true}
+				}
+			}
+		}
+	}
+}
+
+const beforeFsyncMark, keptMark = "†", "‡"
+
+// mark returns the sign after a figure that is not what the pages say of all others, or "".
+func (rs *results) mark(name, column string) string {
+	switch {
+	case rs.series(name, column).Kept:
+		return " " + keptMark
+	case column == gregor && slices.ContainsFunc(rs.runs, func(run *results) bool { return run.Setup.BeforeFsync && run.has(name) }):
+		return " " + beforeFsyncMark
+	}
+	return ""
+}
+
+// legend explains the marks that a table has.
+func legend(table string) (text string) {
+	if strings.Contains(table, beforeFsyncMark) {
+		text += beforeFsyncMark + " marks a figure from before fsync was gregor's default, so neither server synced.\n"
+	}
+	if strings.Contains(table, keptMark) {
+		text += keptMark + " marks a figure of Kafka from an earlier run on such a machine, which compares less exactly.\n"
+	}
+	return text
 }
 
 // merged returns the measurements of all runs.
@@ -66,8 +109,8 @@ func (all runs) table() string {
 func (s setup) machine() string { return s.Cores + optional(", ", s.System) }
 
 func (s setup) servers() string {
-	return fmt.Sprintf("gregor at commit %s%s; Apache Kafka %s%s, with a heap of 1 GiB",
-		s.Commit, optional(", built with Go ", s.Go), s.Kafka, optional(" on ", s.Java))
+	return fmt.Sprintf("gregor at commit %s%s%s; Apache Kafka %s%s, with a heap of 1 GiB",
+		s.Commit, optional(", built with Go ", s.Go), optional("; the earlier gregor is ", s.Earlier), s.Kafka, optional(" on ", s.Java))
 }
 
 func optional(prefix, value string) string {

@@ -25,19 +25,6 @@ func replicatedProduce(c *cluster) (figures, error) {
 	return c.kb("flood", append(largeBatchFlags(), "-t", topic)...)
 }
 
-// flushFlags describes a topic whose replicas sync each batch before it counts as written, and its producers.
-func flushFlags() []string {
-	return []string{"-partitions", "24", "-config", "flush.messages=1", "-clients", "20", "-batch", "4096", "-size", "190", "-per-request", "8", "-warm", "0s", "-d", "3s", "-bytes", payload()}
-}
-
-func replicatedFlush(c *cluster) (figures, error) {
-	topic, err := c.topic(flushFlags()...)
-	if err != nil {
-		return nil, err
-	}
-	return c.kb("flood", append(flushFlags(), "-t", topic)...)
-}
-
 // produce writes to a new topic.
 func (c *cluster) produce(bytes int64) error {
 	topic, err := c.topic()

@@ -34,15 +34,16 @@ func TestTableHasMediansSpreadsAndVerdicts(t *testing.T) {
 	const cpu = "cpu_s_per_gib"
 	rs := new(results).with("small-batches", kafka, cpu, 30, 12, 18).with("small-batches", gregor, cpu, 2, 4, 3).with("small-batches", floor, cpu, 1.5, 1.5, 1.5)
 	rs.with("topics", kafka, "ready_s", 1234.5).with("topics", gregor, "ready_s", .05).with("codecs-lz4", gregor, cpu, 1).with("tiered-s3", gregor, "download_MBps", 900)
-	rs.with("production", kafka, "cpu_pct", 120).with("production", gregor, "cpu_pct", 20)
+	rs.with("production", kafka, "cpu_pct", 120).with("production", gregor, "cpu_pct", 60)
+	rs.with("production", unsynced, "cpu_pct", 20).with("small-batches", unsynced, cpu, 2.5)
 	rs.series("e2e", kafka).add(figures{"ack_p50_ms": 113, overloaded: 93})
 	rs.series("idle-15k", kafka).add(figures{"cpu_pct": 197, "rate": 12})
 	rs.series("commits", gregor).fail(errors.New("kbench | commits: exit status 1\nmore of it"))
 	wantParts(t, table(rs, measurements()),
-		"| 18.0 (12.0–30.0) | 3.00 (2.00–4.00) | 0.17 | 1.50 | ≤ 1.5 × floor: **missed** | `small-batches` |",
-		"| 0.17 |  | ≤ 1/3 of Kafka: reached | `production` |",
+		"| 18.0 (12.0–30.0) | 3.00 (2.00–4.00) | 0.17 | 1.50 | 2.50 (one round) | ≤ 1.5 × floor with fsync off: **missed** | `small-batches` |",
+		"| 0.50 |  | 20.0 (one round) | ≤ 1/3 of Kafka with fsync off: reached | `production` |",
 		"| 1234 (one round) | 0.0500 (one round) |",
-		"| ≤ 1.3 × floor: not compared | `codecs-lz4` |",
+		"| ≤ 1.3 × floor with fsync off: not compared | `codecs-lz4` |",
 		"from S3 (MB/s) |  |  |  | 900 (one round) |",
 		"p50 (ms) | overloaded |",
 		"of all nodes, of one core (%) | overloaded |",
@@ -50,6 +51,40 @@ func TestTableHasMediansSpreadsAndVerdicts(t *testing.T) {
 	if got := rs.failures(); !slices.Equal(got, []string{"commits on gregor"}) {
 		t.Errorf("failed: %q", got)
 	}
+}
+
+func TestGoalsAllowForTheDisk(t *testing.T) {
+	for _, c := range []struct {
+		goal    goal
+		medians figures
+		want    string
+	}{
+		{syncedRate()[0], figures{gregor: 90, kafka: 200, disk: 100}, reached},
+		{syncedRate()[0], figures{gregor: 80, kafka: 200, disk: 100}, missed},
+		{syncedRate()[0], figures{gregor: 80, kafka: 70, disk: 100}, reached},
+		{afterSyncs(3), figures{gregor: 7, earlier: 1, disk: 2}, reached},
+		{afterSyncs(3), figures{gregor: 8, earlier: 1, disk: 2}, missed},
+	} {
+		if got := c.goal.verdict(c.medians); got != c.want {
+			t.Errorf("%s with %v: %s, want %s", c.goal.text, c.medians, got, c.want)
+		}
+	}
+}
+
+func TestKeptAndUnsyncedFiguresAreMarked(t *testing.T) {
+	old := &results{Setup: setup{Cores: "two", BeforeFsync: true}}
+	old.with("topics", kafka, "ready_s", 8, 8, 8).with("topics", gregor, "ready_s", 1, 1, 1).with("start", gregor, "ready_ms", 2, 2, 2)
+	all := runs{old}
+	same, other := &results{Setup: setup{Cores: "two"}}, &results{Setup: setup{Cores: "four"}}
+	all.keepKafka(same, stages())
+	all.keepKafka(other, stages())
+	if other.has("topics") {
+		t.Error("figures of another machine are kept")
+	}
+	all.add(same.with("topics", gregor, "ready_s", 4, 4, 4))
+	text := table(all.merged(), measurements())
+	wantParts(t, text, "leaders (s) | 8.00 ‡ | 4.00 |", "request (ms) |  | 2.00 † |")
+	wantParts(t, legend(text), "† marks", "‡ marks")
 }
 
 func TestMissingAndOutdatedCausesAreReported(t *testing.T) {

@@ -32,6 +32,8 @@ type setup struct {
 	Commit          string // the binary's version, which `make build` takes from git describe
 	Rounds          int
 	MiB             int64
+	Earlier         string `json:",omitempty"` // the version of the binary of -earlier
+	BeforeFsync     bool   `json:",omitempty"` // gregor did not sync by default yet; this field goes with the last such run
 }
 
 // series has the rounds of one measurement on one server or the floor.
@@ -39,7 +41,10 @@ type series struct {
 	Rounds  []figures
 	Failure string  `json:",omitempty"`
 	Seconds float64 `json:",omitempty"`
+	Kept    bool    `json:",omitempty"` // from an earlier run, by -keep-kafka
 }
+
+func (s *series) made() bool { return len(s.Rounds) > 0 || s.Failure != "" }
 
 // openResults returns new results, or with -resume those in the file, without their failures.
 func (b *bench) openResults(file string) (*results, error) {
@@ -57,19 +62,30 @@ func (b *bench) openResults(file string) (*results, error) {
 	if err != nil {
 		return nil, err
 	}
-	version, err := exec.Command(b.gregor, "version").Output()
-	if err != nil {
-		return nil, err
-	}
 	now := setup{Cores: machine(), System: system(), Kafka: apache.Followed, Java: strings.Join(strings.Fields(string(java))[:2], " "),
 		Go: strings.TrimPrefix(runtime.Version(), "go"), Program: fmt.Sprintf("%x", sha256.Sum256(program)), Rounds: *rounds, MiB: *mib}
-	if _, err := fmt.Sscanf(string(version), "gregor %s", &now.Commit); err != nil {
-		return nil, fmt.Errorf("%s version has printed %q: %w", b.gregor, version, err)
+	now.Commit, err = versionOf(b.gregor)
+	if err == nil && *earlierBinary != "" {
+		now.Earlier, err = versionOf(*earlierBinary)
+	}
+	if err != nil {
+		return nil, err
 	}
 	if *resume {
 		return resumed(file, now)
 	}
 	return &results{Setup: now, file: file}, nil
+}
+
+func versionOf(binary string) (version string, err error) {
+	out, err := exec.Command(binary, "version").Output()
+	if err != nil {
+		return "", err
+	}
+	if _, err := fmt.Sscanf(string(out), "gregor %s", &version); err != nil {
+		return "", fmt.Errorf("%s version has printed %q: %w", binary, out, err)
+	}
+	return version, nil
 }
 
 func resumed(file string, now setup) (*results, error) {
@@ -132,7 +148,7 @@ func (rs *results) series(name, column string) *series {
 // has reports whether any server has figures or a failure for a measurement.
 func (rs *results) has(name string) bool {
 	for _, s := range rs.Series[name] {
-		if len(s.Rounds) > 0 || s.Failure != "" {
+		if s.made() {
 			return true
 		}
 	}

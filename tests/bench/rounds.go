@@ -10,19 +10,39 @@ import (
 	"github.com/gregorbroker/gregor/tests/rig/node"
 )
 
-// The columns of results. The first two are names of a node.Software.
-const kafka, gregor, floor = "apache", "gregor", "floor"
+// The columns of results. The first four are names of a node.Software.
+const (
+	kafka    = "apache"
+	gregor   = "gregor"
+	unsynced = "unsynced" // gregor with gregor.fsync.enable=false
+	earlier  = "earlier"  // the binary of -earlier
+	floor    = "floor"
+	disk     = "disk" // without a server
+)
 
 // measurement is one kind of work, with the rows of its figures.
 type measurement struct {
 	name, subject string
 	run           func(*bench, node.Software) (figures, error)
-	floor         func(*bench) (figures, error)
+	floor, disk   func(*bench) (figures, error)
 	kafka         kafkaRounds
 	rate          float64 // records per second that the producers try to send, if each waits for its acknowledgement
 	// byName keeps the measurement out of a complete run, which it would make too long.
 	byName bool
 	rows   []row
+}
+
+// skips reports whether a server leaves out a round. The variants of gregor run only where a goal needs them.
+func (m measurement) skips(server string, round int) bool {
+	switch server {
+	case kafka:
+		return m.kafka == noRound || m.kafka == oneRound && round > 0
+	case gregor:
+		return false
+	}
+	return !slices.ContainsFunc(m.rows, func(r row) bool {
+		return slices.ContainsFunc(r.goals, func(g goal) bool { return g.of == server || g.column() == server })
+	})
 }
 
 // onlyByName returns a measurement that a complete run leaves out.
@@ -41,7 +61,7 @@ const (
 	afterWarmUp              // every round, after one that is not counted: a JVM is slow until it has compiled the code for a load
 	afterWarmUps             // every round, after three that are not counted: a round has few requests
 	oneRound                 // it takes too long for more
-	noRound                  // it cannot do the work
+	noRound                  // it cannot do the work, or is not compared
 )
 
 // stage is a list of measurements that share their servers.
@@ -109,7 +129,7 @@ func (b *bench) measure(m measurement, software []node.Software, rs *results) er
 	warmUps := map[kafkaRounds]int{afterWarmUp: 1, afterWarmUps: 3}[m.kafka]
 	for round := range *rounds {
 		for _, sw := range software {
-			if sw.Name == kafka && (m.kafka == noRound || m.kafka == oneRound && round > 0) {
+			if m.skips(sw.Name, round) {
 				continue
 			}
 			err := rs.makeRound(m.name, sw.Name, round, func() (f figures, err error) {
@@ -128,10 +148,21 @@ func (b *bench) measure(m measurement, software []node.Software, rs *results) er
 				return err
 			}
 		}
-		if m.floor != nil && software[len(software)-1].Name == b.software[len(b.software)-1].Name { // in a stage's last turn
-			if err := rs.makeRound(m.name, floor, round, func() (figures, error) { return m.floor(b) }); err != nil {
-				return err
-			}
+		if err := b.measureBaselines(m, software, round, rs); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// measureBaselines makes a round of the floor and of the disk, in a stage's last turn.
+func (b *bench) measureBaselines(m measurement, turn []node.Software, round int, rs *results) error {
+	for column, run := range map[string]func(*bench) (figures, error){floor: m.floor, disk: m.disk} {
+		if run == nil || turn[len(turn)-1].Name != b.software[len(b.software)-1].Name {
+			continue
+		}
+		if err := rs.makeRound(m.name, column, round, func() (figures, error) { return run(b) }); err != nil {
+			return err
 		}
 	}
 	return nil

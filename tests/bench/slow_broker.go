@@ -41,7 +41,7 @@ func slowProcess(c *cluster) (figures, error) {
 	})
 }
 
-// slowDisk flushes each batch, because the page cache would hide the disk at this rate.
+// slowDisk lets Apache Kafka flush each batch, because the page cache would hide the disk at this rate.
 func slowDisk(b *bench, sw node.Software) (figures, error) {
 	sw, err := sw.Limited(node.Limits{WritesPerSecond: 1_000_000})
 	if err != nil {
@@ -51,7 +51,11 @@ func slowDisk(b *bench, sw node.Software) (figures, error) {
 		return s.ChangeLimits(node.Limits{WritesPerSecond: 50})
 	}
 	measure := func(c *cluster) (figures, error) { return c.besideSlowNode(limitWrites) }
-	return onNewCluster(map[string]string{"log.flush.interval.messages": "1"}, measure)(b, sw)
+	settings := map[string]string{}
+	if sw.Name == kafka {
+		settings["log.flush.interval.messages"] = "1"
+	}
+	return onNewCluster(settings, measure)(b, sw)
 }
 
 func slowLink(b *bench, sw node.Software) (figures, error) {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -31,8 +32,13 @@ type goal struct {
 	of    string
 	bound float64
 	extra float64 // is added to a multiple
+	syncs int     // so many times the disk's figure are added too
 	least bool
+	judge string // the column that must reach the goal, if it is not gregor's
+	other *goal  // suffices too
 }
+
+func (g goal) column() string { return cmp.Or(g.judge, gregor) }
 
 func atMost(v float64) goal  { return goal{text: fmt.Sprint("≤ ", v), bound: v} }
 func atLeast(v float64) goal { return goal{text: fmt.Sprint("≥ ", v), bound: v, least: true} }
@@ -53,14 +59,36 @@ func (g goal) plus(extra float64) goal {
 	return g
 }
 
+// plusSyncs adds the time of some syncs to a multiple of a column.
+func (g goal) plusSyncs(n int) goal {
+	g.text, g.syncs = fmt.Sprintf("%s + %d × fsync", g.text, n), n
+	return g
+}
+
+// withoutFsync makes a goal one for gregor.fsync.enable=false.
+func (g goal) withoutFsync() goal {
+	g.text, g.judge = g.text+" with fsync off", unsynced
+	return g
+}
+
+func (g goal) or(other goal) goal {
+	g.text, g.other = g.text+" or "+other.text, &other
+	return g
+}
+
 const reached, missed, unknown = "reached", "**missed**", "not compared"
 
 func (g goal) verdict(medians figures) string {
-	v, bound := medians[gregor], g.bound
+	v, bound := medians[g.column()], g.bound
 	if g.of != "" {
 		bound = bound*medians[g.of] + g.extra
 	}
+	if g.syncs > 0 {
+		bound += float64(g.syncs) * medians[disk]
+	}
 	switch {
+	case g.other != nil && g.other.verdict(medians) == reached:
+		return reached
 	case math.IsNaN(v) || math.IsNaN(bound):
 		return unknown
 	case g.least && v >= bound, !g.least && v <= bound:
@@ -94,7 +122,7 @@ func (rs *results) values(m measurement, r row, column string) []float64 {
 
 func (rs *results) medians(m measurement, r row) figures {
 	f := figures{}
-	for _, column := range []string{kafka, gregor, floor} {
+	for _, column := range []string{kafka, gregor, unsynced, earlier, floor, disk} {
 		f[column] = middle(rs.values(m, r, column))
 	}
 	return f
@@ -103,8 +131,19 @@ func (rs *results) medians(m measurement, r row) figures {
 // table returns the rows of those measurements that were made, with their goals, or "". The tool prints it.
 func table(rs *results, of []measurement) string { return tableOf(rs, of, true) }
 
+// extraColumn is a column that a table has only if one of its measurements has figures for it.
+type extraColumn struct{ name, title string }
+
+func (rs *results) extraColumns(of []measurement) []extraColumn {
+	all := []extraColumn{{unsynced, "gregor, fsync off"}, {earlier, "earlier gregor"}, {disk, "disk alone"}}
+	return slices.DeleteFunc(all, func(c extraColumn) bool {
+		return !slices.ContainsFunc(of, func(m measurement) bool { return rs.series(m.name, c.name).made() })
+	})
+}
+
 // tableOf has a column for the goals only if withGoals is set.
 func tableOf(rs *results, of []measurement, withGoals bool) (text string) {
+	extra := rs.extraColumns(of)
 	line := func(figures, goals, name string) string {
 		if withGoals {
 			figures += " | " + goals
@@ -126,13 +165,20 @@ func tableOf(rs *results, of []measurement, withGoals bool) (text string) {
 			}
 			figures := fmt.Sprintf("%s (%s) | %s | %s | %s | %s", r.what, r.unit, rs.cell(m, i, kafka), rs.cell(m, i, gregor),
 				number(medians[gregor]/medians[kafka], 2), rs.cell(m, i, floor))
+			for _, c := range extra {
+				figures += " | " + rs.cell(m, i, c.name)
+			}
 			text += line(figures, strings.Join(goals, "; "), name)
 		}
 	}
 	if text == "" {
 		return ""
 	}
-	return line("work | Apache Kafka | gregor | gregor ÷ Kafka | floor", "goal", "name") + line("--- | ---: | ---: | ---: | ---:", "---", "---") + text
+	titles := "work | Apache Kafka | gregor | gregor ÷ Kafka | floor"
+	for _, c := range extra {
+		titles += " | " + c.title
+	}
+	return line(titles, "goal", "name") + line("---"+strings.Repeat(" | ---:", 4+len(extra)), "---", "---") + text
 }
 
 // cell returns the median and the spread of a measurement's i-th row. Its first row also has the error.
@@ -149,6 +195,9 @@ func (rs *results) cell(m measurement, i int, column string) (text string) {
 		text = median
 	case len(v) > 1:
 		text = fmt.Sprintf("%s (%s–%s)", median, number(slices.Min(v), 3), number(slices.Max(v), 3))
+	}
+	if text != "" {
+		text += rs.mark(m.name, column)
 	}
 	if why := rs.series(m.name, column).Failure; why != "" && i == 0 {
 		text = strings.TrimSpace(text + " failed: " + why)
