@@ -14,25 +14,25 @@ import (
 
 // ofVolumes returns the measurements in which each node has a simulated cloud volume.
 func ofVolumes() []stage {
-	// Apache Kafka is left out of the long loads: it does not wait for the volume, and would need eight minutes.
-	loads := []measurement{
+	// Apache Kafka is left out of the two loads: it does not wait for the volume.
+	all := []measurement{
 		{name: "volume-production", subject: volumes, run: onSecuredCluster(ownVolumes, productionOnVolumes), kafka: noRound, rows: []row{
 			shows("ack_p99_ms", "the load of production on cloud volumes: acknowledged, p99", "ms", atMost(20)),
 			shows("ack_p50_ms", "… p50", "ms"),
 			shows("written_per_byte", "… bytes that the devices write per byte of records", "×", atMost(2.1)),
 			shows("writes_per_s", "… writes of each device", "per second"),
 		}},
-		{name: "volume-large", subject: volumes, run: onSecuredCluster(ownVolumes, largeBatchesOnVolumes), kafka: noRound, rows: []row{
+		{name: "volume-large", subject: volumes, run: largeBatchesOnVolumes, kafka: noRound, rows: []row{
 			shows("MBps", "large batches on cloud volumes, three replicas: rate", "MB/s"),
 			shows("written_per_byte", "… bytes that the devices write per byte of records", "×", atMost(1.1)),
 		}},
+		{name: "power-cut", subject: volumes, run: powerCut, kafka: oneRound, rows: []row{
+			shows("ready_s", "start after a power cut, 1,000 partitions on a cloud volume: ready", "s", atMost(1).times(earlier).plus(1)),
+			shows("served_s", "… the last record of every partition is read", "s", atMost(1).times(earlier).plus(1)),
+			shows("lost_pct", "… acknowledged records that are lost", "%", atMost(0)),
+		}},
 	}
-	restart := measurement{name: "power-cut", subject: volumes, run: powerCut, kafka: oneRound, rows: []row{
-		shows("ready_s", "start after a power cut, 1,000 partitions on a cloud volume: ready", "s", atMost(1).times(earlier).plus(1)),
-		shows("served_s", "… the last record of every partition is read", "s", atMost(1).times(earlier).plus(1)),
-		shows("lost_pct", "… acknowledged records that are lost", "%", atMost(0)),
-	}}
-	return []stage{{measurements: loads}, {measurements: []measurement{restart}}}
+	return []stage{{measurements: all[:1]}, {measurements: all[1:]}} // the cluster of the first must not run beside the others
 }
 
 // productionOnVolumes measures for three intervals of the journal's checkpoints.
@@ -40,7 +40,13 @@ func productionOnVolumes(c *cluster) (figures, error) {
 	return c.countWrites(productionTopic, func() (figures, error) { return c.productionLoad(time.Minute) })
 }
 
-func largeBatchesOnVolumes(c *cluster) (figures, error) {
+// largeBatchesOnVolumes has a new cluster, so that no write of an earlier load counts.
+func largeBatchesOnVolumes(b *bench, sw node.Software) (figures, error) {
+	c := &cluster{bench: b, links: links{disks: ownVolumes}}
+	defer c.close()
+	if err := c.start(sw); err != nil {
+		return nil, err
+	}
 	topic, err := c.topic()
 	if err != nil {
 		return nil, err

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -42,8 +43,7 @@ func (l *latencies) quantiles() (n int, q [3]float64) {
 // of a record is its send time. Sending never waits for an answer, so a pause of the server delays no
 // later record.
 func endToEnd(ctx context.Context, o options) error {
-	from := kgo.NewOffset().AfterMilli(time.Now().UnixMilli()) // the topic may have the records of earlier rounds
-	cons, err := o.client(kgo.ConsumeTopics(o.topic), kgo.ConsumeResetOffset(from))
+	cons, err := o.consumerAtEnd(ctx)
 	if err != nil {
 		return err
 	}
@@ -81,6 +81,25 @@ func endToEnd(ctx context.Context, o options) error {
 		return fmt.Errorf("%d of %d records arrived", ne, sent)
 	}
 	return nil
+}
+
+// consumerAtEnd returns a consumer that skips the records of earlier rounds. It lists the ends now, because a later
+// lookup could skip records of this round too.
+func (o options) consumerAtEnd(ctx context.Context) (*kgo.Client, error) {
+	var ends kadm.ListedOffsets
+	err := retry(ctx, func() error {
+		cl, err := o.client() // a client would cache that a new topic is unknown
+		if err != nil {
+			return err
+		}
+		defer cl.Close()
+		ends, err = kadm.NewClient(cl).ListEndOffsets(ctx, o.topic)
+		return errors.Join(err, ends.Error())
+	})
+	if err != nil {
+		return nil, err
+	}
+	return o.client(kgo.ConsumePartitions(ends.KOffsets()))
 }
 
 // firstRoundTrip waits until the producer and the consumer are connected.
