@@ -52,6 +52,7 @@ func TestShorterLogNeverWins(t *testing.T) {
 			t.Run(fmt.Sprintf("%s,elr=%d", name, elr), func(t *testing.T) {
 				rig.Run(t, func(t *testing.T) {
 					settings := map[string]string{"broker.heartbeat.interval.ms": "100", "broker.session.timeout.ms": "2000", "gregor.http.listener": "127.0.0.1:0"}
+					settings["gregor.fsync.enable"] = "false" // otherwise the journal restores the tail
 					w := &rig.Ward{T: t, Brokers: map[int32]*node.Server{}}
 					w.Controller = rig.StartAt(t, node.Place{ID: 100, Roles: "controller", Format: []string{"--feature", fmt.Sprint("eligible.leader.replicas.version=", elr)}}, settings)
 					for id := range int32(2) {

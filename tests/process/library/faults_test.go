@@ -85,11 +85,13 @@ func TestNodesRestartOneByOneAfterAllWereDown(t *testing.T) {
 
 func TestPowerOffLosesOnlyWhatIsNotSynced(t *testing.T) {
 	t.Parallel()
-	for flush, want := range map[string]int64{"1": 5, "1000": 0} {
-		t.Run("flush.messages="+flush, func(t *testing.T) {
+	for setting, want := range map[[2]string]int64{
+		{"gregor.fsync.enable", "true"}: 5, {"gregor.fsync.enable", "false"}: 0, {"flush.messages", "1"}: 5, {"flush.messages", "1000"}: 0,
+	} {
+		t.Run(fmt.Sprint(setting), func(t *testing.T) {
 			t.Parallel()
 			c := start(t, gregor.ClusterOptions{Nodes: 3, InMemory: true, Properties: quickTimeouts,
-				Topics: []gregor.Topic{{Name: "orders", Configs: map[string]string{"flush.messages": flush}}}})
+				Topics: []gregor.Topic{{Name: "orders", Configs: map[string]string{setting[0]: setting[1]}}}})
 			produce(t, connect(t, c.Addrs()), 0, 5)
 			must(t, c.PowerOff(c.IDs()...))
 			must(t, c.Restart(c.IDs()...))
