@@ -55,6 +55,8 @@ type core struct {
 	// recovering is true after an unclean election, until the controller has recorded that
 	// this leader has recovered (KIP-704).
 	recovering bool
+	// uncleanEpoch is image.Partition.UncleanEpoch.
+	uncleanEpoch ids.LeaderEpoch
 	// proposed is the ISR that the leader has requested from the controller, nil if no
 	// request is pending.
 	proposed []ids.NodeID
@@ -100,7 +102,7 @@ func (c *core) assign(p *image.Partition, x *conditions) transition {
 			c.proposed = nil // the proposal was accepted, or another change has made it outdated
 		}
 		c.partitionEpoch, c.replicas, c.isr, c.elr, c.recovering = p.PartitionEpoch, p.Replicas, p.ISR, p.ELR, p.Recovering
-		c.directories = p.Directories
+		c.directories, c.uncleanEpoch = p.Directories, p.UncleanEpoch
 	}
 	t := transition{
 		began:    next.leads && !c.role.leads,

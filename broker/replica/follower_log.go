@@ -185,7 +185,7 @@ func (f *Following) RestartAt(start ids.Offset) (FetchPoint, error) {
 }
 
 // truncateLocked truncates the log to an offset. If this removes records, it writes a message to the
-// server's log. Committed records are set aside, because this may be their last copy, unless the topic allows their loss.
+// server's log. Records that may be committed are set aside, because this may be their last copy, unless the topic allows their loss.
 func (f *Following) truncateLocked(log *partlog.Log, to ids.Offset) (progress, error) {
 	p := f.Partition
 	// A truncation cannot lose the records before the start, or those of a hole.
@@ -194,7 +194,13 @@ func (f *Following) truncateLocked(log *partlog.Log, to ids.Offset) (progress, e
 		to = min(to, start)
 	}
 	var err error
-	removesCommitted := lacks.FirstStored(max(to, log.LocalStartOffset())) < max(p.core.highWatermark, p.core.checkpointed)
+	first := lacks.FirstStored(max(to, log.LocalStartOffset()))
+	removesCommitted := first < max(p.core.highWatermark, p.core.checkpointed)
+	// A follower learns of a commit after the producer, and saves its high watermark seconds later. So only a clean
+	// election proves that the records above that offset were never committed.
+	if epoch, known := log.EpochForOffset(first); known && first < end && epoch < p.core.uncleanEpoch {
+		removesCommitted, p.maybeAcknowledged = true, end
+	}
 	if removesCommitted && !p.topic.settings().Unclean {
 		err = p.home.Load().TruncateAside(log, to)
 	} else {

@@ -44,7 +44,9 @@ func dumpOf(i *Image) dump {
 	i.Topics.Each(func(t *Topic) bool {
 		td := topicDump{Name: t.Name, ID: t.ID}
 		for _, p := range t.Partitions {
-			td.Partitions = append(td.Partitions, *p)
+			stored := *p
+			stored.UncleanEpoch = 0 // no snapshot has it
+			td.Partitions = append(td.Partitions, stored)
 		}
 		d.Topics = append(d.Topics, td)
 		if i.Topics.ByID(t.ID) != t {

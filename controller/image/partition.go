@@ -70,6 +70,7 @@ func partitionOf(r *records.PartitionRecord, previous *Partition, m *allocator) 
 	p.LastKnownELR = nodes(r.LastKnownELR, previous.LastKnownELR)
 	p.Leader, p.LeaderEpoch, p.PartitionEpoch = r.Leader, r.LeaderEpoch, r.PartitionEpoch
 	p.Recovering = r.LeaderRecoveryState == recovering
+	p.UncleanEpoch = max(r.LeaderEpoch-1, 0) // an epoch without a leader precedes each unclean recovery
 	if dirs := directoriesFor(r.Directories, len(r.Replicas)); slices.Equal(dirs, previous.Directories) {
 		p.Directories = previous.Directories
 	} else {

@@ -33,6 +33,9 @@ type Partition struct {
 	LeaderEpoch ids.LeaderEpoch
 	// PartitionEpoch increases by one with every change.
 	PartitionEpoch int32
+	// UncleanEpoch is a leader epoch, or 0. The leader may lack records that were committed in earlier epochs, because of an
+	// unclean election. No record stores this value, so after a snapshot it is an upper bound.
+	UncleanEpoch ids.LeaderEpoch
 	// Recovering is set from an unclean election until the leader has recovered.
 	Recovering bool
 }

@@ -166,6 +166,7 @@ func (t *topicsEdit) change(r *records.PartitionChangeRecord) error {
 		return replayErrorf("%s-%d: %v", e.name, i, err)
 	}
 	if old := e.next[i]; p.HasLeader() && p.Leader != old.Leader && (p.Recovering || old.Recovering || !old.HasLeader() && !old.IsEligible(p.Leader)) {
+		p.UncleanEpoch = p.LeaderEpoch
 		t.elections = append(t.elections, UncleanElection{e.id, r.PartitionID, old.Replicas})
 	}
 	if r.Replicas != nil {

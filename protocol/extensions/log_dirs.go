@@ -24,6 +24,8 @@ var (
 type Strays struct {
 	Folders int   `json:"folders"`
 	Bytes   int64 `json:"bytes"`
+	// Latest is the path of the directory that the broker has found last. Older brokers leave it out.
+	Latest string `json:"latest,omitempty"`
 }
 
 // Loss describes the offsets [From, To) of a partition, which are missing although nobody has deleted them.

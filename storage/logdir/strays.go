@@ -121,6 +121,7 @@ func (g *Register) measureStraysIn(d *Dir, now int64) {
 	sum := Strays{Folders: len(l.measured)}
 	for _, x := range l.measured {
 		sum.Bytes += x.bytes
+		sum.Latest = x.path
 	}
 	l.mu.Lock()
 	l.unmeasured, l.sum = l.unmeasured[done:], sum

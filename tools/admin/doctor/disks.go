@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -36,6 +37,19 @@ func (r *Report) disks(ctx context.Context, v *visit) {
 	diskChecks{r, v, replicas}.run(ctx)
 }
 
+// reportStrays names one stray directory of a log directory, and the command that reads it.
+func (r diskChecks) reportStrays(where location, logDir string, s extensions.Strays) {
+	all := logDir + "/*-stray"
+	named := cmp.Or(s.Latest, all)
+	place := named
+	if s.Latest != "" && s.Folders > 1 {
+		place = fmt.Sprintf("%d directories %s, such as %s", s.Folders, all, named)
+	}
+	r.addAt(DataSetAside, where, fmt.Sprintf("it has set %s aside in %s, which may be the last copy of records", human.Bytes(s.Bytes), place),
+		fmt.Sprintf("On that broker, 'gregor dump %s --records' prints the records. If the topic has them all, delete the directory; "+
+			"otherwise see 'Stray directories' in docs/reference/recovery.md", named))
+}
+
 // run reports the failed and the full log directories of one broker, their strays, and the records that they lack.
 func (r diskChecks) run(ctx context.Context) {
 	v := r.broker
@@ -54,8 +68,7 @@ func (r diskChecks) run(ctx context.Context) {
 		free := freeText(d.UsableBytes, d.TotalBytes)
 		if s := strays[i]; s.Bytes > 0 {
 			free += fmt.Sprintf(", and the unused directories *-stray have %s", human.Bytes(s.Bytes))
-			r.addAt(DataSetAside, where, fmt.Sprintf("it has set %s aside in %s/*-stray, which may be the last copy of records", human.Bytes(s.Bytes), d.Dir),
-				"The broker's log says why. If the topics in the directories' names have all their records, delete the directories; otherwise see 'Stray directories' in docs/reference/recovery.md")
+			r.reportStrays(where, d.Dir, s)
 		}
 		switch {
 		case d.ErrorCode == kerr.KafkaStorageError.Code:
