@@ -38,6 +38,13 @@ type folders struct {
 // openFolders locks the directories of the node and verifies that they belong to this node.
 func (n *Node) openFolders() error {
 	cfg, fsys := n.cfg, n.o.FS
+	if err := format.RequireLogDirs(fsys, cfg); err != nil {
+		return err
+	}
+	if cfg.UsesDefaultDir {
+		n.log.Warn("log.dirs is not set, so the data is in a temporary directory, which a reboot may empty: "+
+			"stop the node, move the directory, and set log.dirs", zap.String("directory", cfg.LogDirs[0]))
+	}
 	meta, err := logdir.ReadMeta(fsys, cfg.MetadataDir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("%s is not formatted (it has no meta.properties): check the path and the mount; if the disk or the node is new, "+

@@ -42,6 +42,8 @@ type Node struct {
 
 	LogDirs     []string
 	MetadataDir string // the directory with __cluster_metadata-0
+	// UsesDefaultDir is set if the node stores data in the default of log.dir, which is a temporary directory.
+	UsesDefaultDir bool
 
 	Voters    []configs.Voter    // controller.quorum.voters; only set for a static quorum
 	Bootstrap []configs.HostPort // controller.quorum.bootstrap.servers
@@ -178,6 +180,9 @@ func (n *Node) loadDirs() error {
 		}
 		n.MetadataDir = abs
 	}
+	namesLogDirs := n.Values.IsSet(prop.LogDirs) || n.Values.IsSet(prop.LogDir)
+	usesLogDirs := n.Broker || n.Values.String(prop.MetadataLogDir) == ""
+	n.UsesDefaultDir = usesLogDirs && !namesLogDirs
 	return nil
 }
 

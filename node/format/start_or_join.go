@@ -46,6 +46,9 @@ type QuorumView struct {
 // Run formats the directories that are new or empty.
 func (a AtStart) Run() error {
 	a.Log = cmp.Or(a.Log, zap.NewNop())
+	if err := RequireLogDirs(vfs.OS, a.Config); err != nil {
+		return err
+	}
 	stored, hasMetadata, err := a.stored()
 	if err != nil {
 		return err

@@ -37,7 +37,7 @@ func FormatCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "format -c FILE -t CLUSTER_ID",
 		Short: "Format a node's log directories, like kafka-storage format",
-		Long:  "Formats the directories of a node. It takes the arguments of kafka-storage.sh format.",
+		Long:  "Formats the directories of a node, whose file must set log.dirs. It takes the arguments of kafka-storage.sh format.",
 		Example: `  gregor format -c server.properties -t $(gregor random-uuid) --standalone
   gregor format -c server.properties -t 5L6g3nShT-eMCtK--X86sw --initial-controllers 1@a:9093:<directory id>,2@b:9093:<directory id>`,
 		Args: command.NoArgs,
@@ -79,6 +79,9 @@ func (f formatFlags) run(out io.Writer, dryRun bool) error {
 		command.Notice("%s: %s", f.config, warning)
 	}
 	node, err := config.Load(props)
+	if err == nil {
+		err = format.RequireLogDirs(vfs.OS, node)
+	}
 	if err != nil {
 		return server.InFile(f.config, err)
 	}
