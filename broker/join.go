@@ -15,9 +15,10 @@ import (
 
 func (b *Broker) newLifecycle() *lifecycle.Manager {
 	v := b.o.Config
+	features := image.RegisteredFeatures(v.String(prop.GregorACLGroupsClaim))
 	o := lifecycle.Options{
 		Node: b.o.ID, ClusterID: b.o.ClusterID, Incarnation: b.o.Incarnation,
-		Endpoints: b.o.Endpoints, Features: image.RegisteredFeatures(v.String(prop.GregorACLGroupsClaim)),
+		Endpoints: b.o.Endpoints, Features: append(features, image.RegisteredSettings(v)...),
 		PreviousEpoch:       b.o.Logs.PreviousBrokerEpoch(),
 		HeartbeatInterval:   v.Timeouts().Heartbeat,
 		SessionTimeout:      ms(v.Int(prop.BrokerSessionTimeoutMs)),

@@ -17,7 +17,7 @@ import (
 func describeConfigsHandler(cluster *Cluster, config *liveconfig.Config, node ids.NodeID, loggers *loglevels.Levels) Handle {
 	return Typed(func(c *conn.Call, r *kmsg.DescribeConfigsRequest) {
 		img := cluster.Image()
-		n := &describe.Node{ID: node, Layers: config.Layers(),
+		n := &describe.Node{ID: node, Layers: config.Layers(), DefaultReplicas: img.Cluster.DefaultReplicas,
 			Topic: func(name string) (map[string]string, bool) {
 				return cluster.topicConfigs(img, name), img.Topics.ByName(name) != nil
 			},

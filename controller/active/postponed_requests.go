@@ -13,7 +13,7 @@ func (cmd Command) After(postponed *decide.Decision) Command {
 	}
 }
 
-// postponedRequest is a request whose elections wait for their leaders.
+// postponedRequest is a request that must be decided again, for example because its elections wait for their leaders.
 type postponedRequest struct {
 	cmd   Command
 	reply Reply

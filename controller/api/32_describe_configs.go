@@ -19,7 +19,7 @@ type nodeConfig struct {
 func (s *Server) describeConfigs() handle {
 	return typed(func(r *request, req *kmsg.DescribeConfigsRequest) {
 		img := s.parts.Active.Image()
-		n := &describe.Node{ID: s.parts.Node.ID, Layers: s.layers(img.Configs),
+		n := &describe.Node{ID: s.parts.Node.ID, Layers: s.layers(img.Configs), DefaultReplicas: img.Cluster.DefaultReplicas,
 			Topic: func(name string) (map[string]string, bool) {
 				return img.Configs.Topic(name), img.Topics.ByName(name) != nil
 			},

@@ -114,7 +114,7 @@ func (c *core) watchBrokers(img *image.Image, s settings, now int64) {
 			return true
 		}
 		delete(c.absent, b.ID)
-		if states[b.ID] = balance.Serving; decide.AllCordoned(b) {
+		if states[b.ID] = balance.Serving; b.AllCordoned() {
 			states[b.ID] = balance.Draining
 		}
 		return true

@@ -51,7 +51,7 @@ func IncrementalAlterConfigs(e *Env, req *kmsg.IncrementalAlterConfigsRequest) (
 			err = checkMirrorTag(e.Image, res.Name, &r.UnknownTags)
 		}
 		if err == nil {
-			err = e.alter(&d, rules, res, changes, nil)
+			err = e.alter(&d, rules, res, e.storedSettings(res, changes, false), nil)
 		}
 		answer(r.ResourceType, r.ResourceName, err)
 		if len(d.Records) > MaxRecords {
@@ -75,6 +75,7 @@ func AlterConfigs(e *Env, req *kmsg.AlterConfigsRequest) (Decision, error) {
 	for _, r := range uniqueResources(req.Resources, func(r *resource) (kmsg.ConfigResourceType, string) { return r.ResourceType, r.ResourceName }, answer) {
 		res := image.Resource{Type: int8(r.ResourceType), Name: r.ResourceName}
 		changes, removed := e.replacement(res, r.Configs)
+		changes, removed = e.storedSettings(res, changes, true), e.storedSettings(res, removed, true)
 		answer(r.ResourceType, r.ResourceName, e.alter(&d, rules, res, changes, removed))
 		if len(d.Records) > MaxRecords {
 			return Decision{}, errTooManyRecords()
@@ -408,8 +409,12 @@ func (e *Env) checkExists(res image.Resource) *Error {
 // finishConfigs clears the eligible leader replicas of all partitions whose min.insync.replicas
 // changes, because these replicas were determined with the old value.
 func (e *Env) finishConfigs(d Decision, validateOnly bool) Decision {
+	if validateOnly {
+		d.Records = nil
+		return d
+	}
+	cleared := map[string]bool{} // the key is the topic; "" means all topics
 	if e.elr() {
-		cleared := map[string]bool{} // the key is the topic; "" means all topics
 		for _, v := range d.Records {
 			if r, ok := v.Record.(*records.ConfigRecord); ok && r.Name == minISRKey {
 				topic := ""
@@ -420,11 +425,9 @@ func (e *Env) finishConfigs(d Decision, validateOnly bool) Decision {
 				cleared[topic] = true
 			}
 		}
-		e.restoreELR(&d, cleared)
 	}
-	if validateOnly {
-		d.Records = nil
-	}
+	e.removeAutomaticValues(&d)
+	e.restoreELR(&d, cleared)
 	return d
 }
 

@@ -68,7 +68,7 @@ func AutomaticMoves(e *Env, s BalancerStep) (d Decision, started []balance.Move)
 func (e *Env) stillFits(m balance.Move) bool {
 	p := e.Image.Topics.Partition(ids.TopicPartition{Topic: m.Topic, Partition: m.Partition})
 	unfit := func(id ids.NodeID) bool {
-		return !p.Has(id) && (!e.active(id) || AllCordoned(e.Image.Cluster.Broker(id)))
+		return !p.Has(id) && (!e.active(id) || e.Image.Cluster.Broker(id).AllCordoned())
 	}
 	return p != nil && p.HasLeader() && !p.Reassigning() && slices.Equal(p.Replicas, nodes(m.From)) && !slices.ContainsFunc(nodes(m.To), unfit)
 }

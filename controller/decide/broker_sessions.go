@@ -1,6 +1,7 @@
 package decide
 
 import (
+	"cmp"
 	"maps"
 	"math"
 	"slices"
@@ -27,8 +28,10 @@ type Sessions struct {
 	brokers   map[ids.NodeID]*session
 	// inherited is set if brokers had registered before this controller became active.
 	inherited bool
-	isrs      isrHistory
-	transfers map[partitionKey]transfer // the latest announcement for each partition
+	// firstHeard is the time of the first heartbeat of any broker, in ms; 0 before that.
+	firstHeard int64
+	isrs       isrHistory
+	transfers  map[partitionKey]transfer // the latest announcement for each partition
 	// transfersSwept is the time at which old announcements were last removed.
 	transfersSwept int64
 
@@ -170,7 +173,7 @@ func (l *Sessions) Backdate(b *image.Broker, fetched, maxIdle int64) {
 func (l *Sessions) Renew(id ids.NodeID, epoch, now int64) {
 	if s := l.brokers[id]; s != nil && s.epoch == epoch {
 		if !s.heard {
-			s.firstHeard = now
+			s.firstHeard, l.firstHeard = now, cmp.Or(l.firstHeard, now)
 		}
 		s.contact, s.heard, s.refuses = now, true, false
 	}

@@ -28,6 +28,9 @@ func CreateTopics(e *Env, req *kmsg.CreateTopicsRequest) (Decision, error) {
 	if err := e.checkTotal(topics); err != nil {
 		return Decision{}, err
 	}
+	if e.awaitsFirstBrokers(topics, req.TimeoutMillis) {
+		return Decision{Postponed: true, RetryAt: e.Now + firstBrokersPollMs}, nil
+	}
 	restored, rules := map[ids.TopicID]bool{}, rulesOf(e)
 	for _, t := range topics {
 		if t.Topic == ids.MetadataTopic {
@@ -116,11 +119,16 @@ func (e *Env) createTopic(d *Decision, rules *topicRules, t *kmsg.CreateTopicsRe
 		return err
 	}
 	parts, err := e.placeTopic(t)
-	if err == nil && identity.ID.IsZero() { // a restored topic returns as it was
-		err = rules.checkNew(t.Topic, parts, overrides)
-	}
 	if err != nil {
 		return err
+	}
+	if _, isSet := overrides[minISRKey]; !isSet && e.getsAutomaticMinISR(parts) {
+		overrides[minISRKey] = configs.AutomaticMinISR
+	}
+	if identity.ID.IsZero() { // a restored topic returns as it was
+		if err := rules.checkNew(t.Topic, parts, overrides); err != nil {
+			return err
+		}
 	}
 	if err := e.charge(len(parts)); err != nil {
 		return err
@@ -230,10 +238,17 @@ func (e *Env) placeTopic(t *kmsg.CreateTopicsRequestTopic) ([]*image.Partition, 
 	if n == -1 {
 		n = int(e.Config.Int(prop.NumPartitions))
 	}
-	if factor == -1 {
+	p := newPlacer(e, false)
+	switch {
+	case factor != -1:
+	case e.Config.IsSet(prop.DefaultReplicationFactor):
 		factor = int(e.Config.Int(prop.DefaultReplicationFactor))
+	default:
+		if factor = e.Image.Cluster.DefaultReplicas(); factor > len(p.brokers) {
+			p = newPlacer(e, true) // a rolling restart must neither fail the request nor cost the topic a replica
+		}
 	}
-	parts, err := e.place(n, factor)
+	parts, err := e.placeWith(p, n, factor, nil)
 	if err != nil {
 		return nil, errorf(kerr.InvalidReplicationFactor, "Unable to replicate the partition %d time(s): %s", factor, err.Message)
 	}
@@ -244,7 +259,10 @@ const allFenced = "All brokers are currently fenced or in controlled shutdown."
 
 // place chooses the replicas of n partitions, which follow the existing ones of their topic.
 func (e *Env) place(n, factor int, existing ...*image.Partition) ([]*image.Partition, *Error) {
-	p := newPlacer(e)
+	return e.placeWith(newPlacer(e, false), n, factor, existing)
+}
+
+func (e *Env) placeWith(p *placer, n, factor int, existing []*image.Partition) ([]*image.Partition, *Error) {
 	if err := p.check(factor); err != nil {
 		return nil, err
 	}
@@ -305,6 +323,12 @@ func (e *Env) describeTopic(overrides map[string]string) []kmsg.CreateTopicsResp
 		c := kmsg.NewCreateTopicsResponseTopicConfig()
 		c.Name, c.IsSensitive = def.Name, def.Sensitive
 		c.Value, c.Source = e.topicValue(def, overrides)
+		if def.Name == minISRKey {
+			if *c.Value == configs.AutomaticMinISR {
+				c.Source = sourceDefault
+			}
+			c.Value = new(configs.DescribedMinISR(*c.Value))
+		}
 		if c.IsSensitive {
 			c.Value = nil
 		}

@@ -242,6 +242,7 @@ func askKafka(t *testing.T, addr string) {
 // recorded.
 func kafkaLike(t testing.TB) *Env {
 	values, err := configs.Resolve(map[string]string{"node.id": "1", "process.roles": "broker,controller", "log.dirs": "/d", "controller.listener.names": "CONTROLLER",
+		"min.insync.replicas":                "1",  // Kafka's default, whatever the number of replicas
 		"gregor.unclean.recovery.timeout.ms": "0"}) // Kafka elects the last known leader without waiting for other replicas
 	if err != nil {
 		t.Fatal(err)

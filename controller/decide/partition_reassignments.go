@@ -37,6 +37,9 @@ func AlterPartitionReassignments(e *Env, req *kmsg.AlterPartitionAssignmentsRequ
 		}
 		resp.Topics = append(resp.Topics, out)
 	}
+	if first, isNeeded := e.beforeFewerReplicas(d, rules); isNeeded {
+		return first, nil
+	}
 	return e.afterTransfers(d), nil
 }
 

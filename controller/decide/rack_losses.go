@@ -13,7 +13,7 @@ func RackLosses(e *Env) []rackloss.Loss {
 	var c rackloss.Cluster
 	e.Image.Cluster.EachBroker(func(b *image.Broker) bool {
 		if b.Rack != nil {
-			c.Brokers = append(c.Brokers, rackloss.Broker{ID: int32(b.ID), Rack: *b.Rack, Cordoned: AllCordoned(b)})
+			c.Brokers = append(c.Brokers, rackloss.Broker{ID: int32(b.ID), Rack: *b.Rack, Cordoned: b.AllCordoned()})
 		}
 		return true
 	})

@@ -37,11 +37,13 @@ type rack struct {
 // ongoing controlled shutdown, and have a log directory that is not cordoned. A broker that
 // has shut down is fenced and takes replicas like any other fenced broker, so that topics can
 // be created while it is down. A draining broker takes replicas for the same reason.
-func newPlacer(e *Env) *placer {
+// With takesStopping, a broker in controlled shutdown counts as fenced.
+func newPlacer(e *Env, takesStopping bool) *placer {
 	p := &placer{rand: e.Rand}
 	byName := map[string]*rack{}
 	e.Image.Cluster.EachBroker(func(b *image.Broker) bool {
-		if e.Sessions.shutdownOffset(b.ID) >= 0 || !b.Fenced && !e.active(b.ID) || AllCordoned(b) {
+		isStopping := e.Sessions.shutdownOffset(b.ID) >= 0 || !b.Fenced && !e.active(b.ID)
+		if isStopping && !takesStopping || b.AllCordoned() {
 			return true
 		}
 		name := ""
@@ -52,26 +54,13 @@ func newPlacer(e *Env) *placer {
 			byName[name] = &rack{}
 		}
 		byName[name].brokers++
-		p.brokers = append(p.brokers, &candidate{id: b.ID, rack: byName[name], fenced: b.Fenced})
-		if !b.Fenced {
+		p.brokers = append(p.brokers, &candidate{id: b.ID, rack: byName[name], fenced: b.Fenced || isStopping})
+		if !b.Fenced && !isStopping {
 			p.unfenced++
 		}
 		return true
 	})
 	return p
-}
-
-// AllCordoned reports whether none of the broker's log directories takes new replicas.
-func AllCordoned(b *image.Broker) bool {
-	if len(b.Directories) == 0 {
-		return false
-	}
-	for _, d := range b.Directories {
-		if !slices.Contains(b.CordonedDirs, d) {
-			return false
-		}
-	}
-	return true
 }
 
 // check returns an error if there are too few brokers for the given number of replicas.

@@ -48,7 +48,7 @@ var topicKeys = []row{
 	{"min.compaction.lag.ms", Long, "0", atLeast(0), Medium, ClusterWide, acts,
 		"Least time, in ms, that a record stays uncompacted."},
 	{"min.insync.replicas", Int, "1", atLeast(1), Medium, ClusterWide, acts,
-		"Number of in-sync replicas below which a produce request with acks=all is refused."},
+		"Number of in-sync replicas below which a produce request with acks=all is refused. If it is set nowhere, a new topic with three or more replicas gets 2."},
 	{"preallocate", Boolean, "false", nil, Medium, ClusterWide, acts,
 		"Allocate a segment's whole file when it is created."},
 	{"remote.log.copy.disable", Boolean, "false", nil, Medium, ClusterWide, acts,

@@ -149,6 +149,7 @@ var beyond = []struct {
 		"A leader that has lost contact with the controller and with its followers rejects requests, except for reads of committed records. Kafka goes on answering with what it has.",
 		"A broker that hears no controller [closes a connection](../internals/replication.md#clients-of-a-broker-that-is-cut-off) on which Metadata, FindCoordinator or InitProducerId is repeated. It does not name itself as the leader or coordinator of what it refuses to serve. Kafka keeps such clients.",
 		"A follower that does not hear its leader answers a consumer at its high watermark with NOT_LEADER_OR_FOLLOWER, if it is out of sync or hears no controller. Kafka sends empty responses.",
+		"If `default.replication.factor` is not set, a new topic gets up to three replicas. If `min.insync.replicas` is not set, a new topic with three or more gets 2, which is described as a default. Kafka uses 1 for both.",
 		"A new replica goes to a broker with the fewest replicas of its topic, as far as the racks allow. Kafka's placements are different but also valid.",
 		"DeleteRecords also waits for eligible leader replicas whose brokers are down. Kafka does not, and the deleted records return if such a replica becomes the leader.",
 		"A follower that returns with an empty log and a later log start continues at the leader's start. In Kafka it keeps its own. After an unclean election it then deletes new records before that offset when it leads again.",

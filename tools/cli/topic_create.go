@@ -50,7 +50,7 @@ describe it. It is not changed: a warning names each given flag from which it di
 		},
 	}
 	cmd.Flags().Int32Var(&partitions, "partitions", 0, "`number` of partitions (default: the broker's num.partitions)")
-	cmd.Flags().Int16Var(&replicas, "replicas", 0, "`number` of replicas of each partition (default: the broker's default.replication.factor)")
+	cmd.Flags().Int16Var(&replicas, "replicas", 0, "`number` of replicas of each partition (default: default.replication.factor, or else up to 3)")
 	cmd.Flags().StringArrayVar(&configs, "config", nil, "`key=value` to set for the topic; may be given several times")
 	cmd.Flags().BoolVar(&ifNotExists, "if-not-exists", false, "leave a topic that exists as it is, without an error")
 	return command.Acts(cmd)

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/tools/admin"
 	"github.com/gregorbroker/gregor/tools/admin/config"
@@ -77,6 +78,8 @@ func settingsOf(r *kmsg.DescribeConfigsResponseResource) Settings {
 		case c.Value == nil:
 		case c.Source == kmsg.ConfigSourceDynamicTopicConfig || c.Source == kmsg.ConfigSourceGroupConfig:
 			s.Own[c.Name] = *c.Value
+		case IsInheritedKey(c.Name) && c.Source == kmsg.ConfigSourceDefaultConfig:
+			s.Inherited[c.Name] = configs.BrokersDefault(c.Name, *c.Value)
 		case IsInheritedKey(c.Name):
 			s.Inherited[c.Name] = *c.Value
 		default:

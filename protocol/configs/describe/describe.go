@@ -28,6 +28,8 @@ type Node struct {
 	Topic func(name string) (map[string]string, bool)
 	// ResourceProps is a function that returns the keys that a group or a client-metrics subscription sets.
 	ResourceProps func(t kmsg.ConfigResourceType, name string) map[string]string
+	// DefaultReplicas returns the replication factor of new topics if this node does not set one.
+	DefaultReplicas func() int
 	// Levels returns the log level of each logger.
 	Levels func() map[string]string
 }
@@ -151,7 +153,7 @@ func (n *Node) broker(e *entries, name string) (described, *refusal) {
 	if ids.NodeID(id) != n.ID {
 		return nil, badRequest("Unexpected broker id, expected %d or empty string, but received %s", n.ID, name)
 	}
-	e.wholeBroker()
+	e.wholeBroker(n.DefaultReplicas())
 	return e.out, nil
 }
 

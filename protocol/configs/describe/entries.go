@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/gregorbroker/gregor/protocol/configs"
+	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -51,6 +52,11 @@ func (e *entries) add(d *configs.Def, name string, value any, readOnly bool, syn
 	e.out = append(e.out, c)
 }
 
+// addComputedDefault appends a key whose default is not the one in the table.
+func (e *entries) addComputedDefault(d *configs.Def, value any, readOnly bool) {
+	e.add(d, d.Name, value, readOnly, []synonym{synonymOf(d.Name, configs.Format(value), kmsg.ConfigSourceDefaultConfig, false)})
+}
+
 func synonymOf(name, value string, source kmsg.ConfigSource, secret bool) synonym {
 	s := kmsg.NewDescribeConfigsResponseResourceConfigConfigSynonym()
 	s.Name, s.Source = name, source
@@ -71,6 +77,10 @@ func (e *entries) overridden(kind configs.Kind, props map[string]string, default
 			continue
 		}
 		value := values.Get(d.Name)
+		if raw == configs.AutomaticMinISR && d.Name == prop.MinInsyncReplicas.Name() {
+			e.addComputedDefault(d, value, false)
+			continue
+		}
 		var synonyms []synonym
 		if own {
 			text := raw
@@ -90,9 +100,14 @@ func (e *entries) overridden(kind configs.Kind, props map[string]string, default
 }
 
 // wholeBroker adds all keys of the broker, including unknown ones that are set.
-func (e *entries) wholeBroker() {
+func (e *entries) wholeBroker(defaultReplicas int) {
 	for _, d := range configs.All(configs.Broker) {
-		if _, set := e.layers.Values.Raw(d.Name); e.omitsUnset(d) && !set || !e.wants(d.Name) {
+		_, set := e.layers.Values.Raw(d.Name)
+		if e.omitsUnset(d) && !set || !e.wants(d.Name) {
+			continue
+		}
+		if !set && d.Name == prop.DefaultReplicationFactor.Name() { // some clients read it, and create their topics with it
+			e.addComputedDefault(d, int32(defaultReplicas), true)
 			continue
 		}
 		e.add(d, d.Name, e.layers.Values.Get(d.Name), d.Mode == configs.ReadOnly, e.brokerSynonyms(d.Name, d.Synonyms, d.Sensitive))

@@ -1,6 +1,9 @@
 package describe
 
-import "github.com/gregorbroker/gregor/protocol/configs"
+import (
+	"github.com/gregorbroker/gregor/protocol/configs"
+	"github.com/gregorbroker/gregor/protocol/configs/prop"
+)
 
 // Layers is the configuration of a node and the sources that it comes from. The field Broker overrides
 // Cluster, and Cluster overrides Static.
@@ -36,6 +39,9 @@ func usable(props map[string]string, perBroker bool) map[string]string {
 			if err != nil || mode == configs.ReadOnly || mode == configs.PerBroker && !perBroker {
 				continue
 			}
+		}
+		if name == prop.MinInsyncReplicas.Name() {
+			raw = configs.DescribedMinISR(raw)
 		}
 		out[name] = raw
 	}

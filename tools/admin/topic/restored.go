@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/remote/catalog"
@@ -60,11 +61,15 @@ func Defaults(ctx context.Context, cl *kgo.Client, name string) (map[string]stri
 	return SettingsOf(answer), err
 }
 
-// SettingsOf returns all settings of a topic that was created or validated.
+// SettingsOf returns all settings of a topic that was created or validated, as far as they do not depend on its replicas.
 func SettingsOf(answer kmsg.CreateTopicsResponseTopic) map[string]string {
 	settings := map[string]string{}
 	for _, c := range answer.Configs {
-		if c.Value != nil {
+		switch {
+		case c.Value == nil:
+		case kmsg.ConfigSource(c.Source) == kmsg.ConfigSourceDefaultConfig:
+			settings[c.Name] = configs.BrokersDefault(c.Name, *c.Value)
+		default:
 			settings[c.Name] = *c.Value
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/tools/admin/config"
 	"github.com/gregorbroker/gregor/tools/admin/moves"
 )
@@ -40,7 +41,7 @@ func checkReplicas(ctx context.Context, s *moves.Session, v *moves.Survey, topic
 	case replicas > len(v.Racks) && v.Complete:
 		return fmt.Errorf("%d replicas need as many brokers, and the cluster has %d", replicas, len(v.Racks))
 	}
-	minISR, err := minInSync(ctx, s, topic)
+	minISR, err := minInSync(ctx, s, topic, replicas)
 	switch {
 	case err != nil:
 		return err
@@ -61,7 +62,8 @@ func checkReplicas(ctx context.Context, s *moves.Session, v *moves.Survey, topic
 	return nil
 }
 
-func minInSync(ctx context.Context, s *moves.Session, topic string) (int, error) {
+// minInSync returns min.insync.replicas of a topic after its change to a number of replicas.
+func minInSync(ctx context.Context, s *moves.Session, topic string, replicas int) (int, error) {
 	entries, err := config.Describe(ctx, s, config.Resource{Kind: kmsg.ConfigResourceTypeTopic, Name: topic}, true)
 	if err != nil {
 		return 0, err
@@ -70,5 +72,9 @@ func minInSync(ctx context.Context, s *moves.Session, topic string) (int, error)
 	if i < 0 {
 		return 0, errors.New("the broker does not show its min.insync.replicas")
 	}
-	return strconv.Atoi(*entries[i].Value)
+	value := *entries[i].Value
+	if replicas < configs.DefaultReplicas && entries[i].Source == "DEFAULT_CONFIG" { // the controller removes its automatic value
+		value = configs.BrokersDefault(entries[i].Key, value)
+	}
+	return strconv.Atoi(value)
 }

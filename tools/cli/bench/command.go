@@ -53,7 +53,7 @@ it. If the topic exists already, nothing is done.`,
 	fl.IntVar(&f.size, "size", 1024, "size of each record in `bytes`")
 	fl.IntVar(&f.rate, "rate", 0, "`records` to write in a second, to measure latencies at that load (default: as many as possible)")
 	fl.Int32Var(&f.partitions, "partitions", 6, "`number` of partitions")
-	fl.Int16Var(&f.replicas, "replicas", 0, "`number` of replicas (default: the broker's default.replication.factor)")
+	fl.Int16Var(&f.replicas, "replicas", 0, "`number` of replicas (default: default.replication.factor, or else up to 3)")
 	fl.StringVar(&f.acks, "acks", "all", "required acknowledgements: all, 1 (the leader) or 0")
 	fl.StringVar(&f.compression, "compression", "none", "none, gzip, snappy, lz4 or zstd")
 	return command.Acts(cmd)
