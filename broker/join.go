@@ -16,9 +16,10 @@ import (
 func (b *Broker) newLifecycle() *lifecycle.Manager {
 	v := b.o.Config
 	features := image.RegisteredFeatures(v.String(prop.GregorACLGroupsClaim))
+	settings := image.RegisteredSettings(v.IntIfSet(prop.DefaultReplicationFactor), v.IntIfSet(prop.MinInsyncReplicas))
 	o := lifecycle.Options{
 		Node: b.o.ID, ClusterID: b.o.ClusterID, Incarnation: b.o.Incarnation,
-		Endpoints: b.o.Endpoints, Features: append(features, image.RegisteredSettings(v)...),
+		Endpoints: b.o.Endpoints, Features: append(features, settings...),
 		PreviousEpoch:       b.o.Logs.PreviousBrokerEpoch(),
 		HeartbeatInterval:   v.Timeouts().Heartbeat,
 		SessionTimeout:      ms(v.Int(prop.BrokerSessionTimeoutMs)),

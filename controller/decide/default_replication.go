@@ -11,6 +11,7 @@ import (
 	"github.com/gregorbroker/gregor/controller/records"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -44,7 +45,7 @@ func (e *Env) getsAutomaticMinISR(partitions []*image.Partition) bool {
 }
 
 func hasDefaultReplicas(p *image.Partition) bool {
-	return len(p.Replicas)-len(p.Removing) >= configs.DefaultReplicas
+	return len(p.Replicas)-len(p.Removing) >= extensions.DefaultReplicas
 }
 
 // isMinISRChosen reports whether an operator may have set min.insync.replicas for the cluster or for a node.
@@ -55,9 +56,9 @@ func (e *Env) isMinISRChosen() bool {
 	}
 	// The stored 1 overrides a higher value in a file. The automatic value is closer to such a file.
 	counts := func(inFile int) bool { return inFile == 1 || inFile > 1 && !isStored }
-	isChosen := e.Config.IsSet(prop.MinInsyncReplicas) && counts(int(e.Config.Int(prop.MinInsyncReplicas)))
+	isChosen := counts(int(e.Config.IntIfSet(prop.MinInsyncReplicas)))
 	e.Image.Cluster.EachBroker(func(b *image.Broker) bool {
-		inFile, known := b.StaticSetting(prop.MinInsyncReplicas)
+		inFile, known := b.StaticSetting(extensions.MinISRSetting)
 		_, isDynamic := e.Image.Configs.Of(image.Resource{Type: image.BrokerResource, Name: strconv.Itoa(int(b.ID))})[minISRKey]
 		isChosen = isChosen || isDynamic || counts(inFile) || !known && !isStored
 		return !isChosen

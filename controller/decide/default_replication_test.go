@@ -11,6 +11,7 @@ import (
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/controller/records"
 	"github.com/gregorbroker/gregor/protocol/configs"
+	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -48,7 +49,8 @@ func newDefaultsCluster(t *testing.T, brokers int, controllerFile, brokerFile fi
 
 func (c defaultsCluster) start(id int32, settings file) {
 	req := registrationOf(id, 1)
-	for _, f := range image.RegisteredSettings(valuesOf(c.t, settings)) {
+	v := valuesOf(c.t, settings)
+	for _, f := range image.RegisteredSettings(v.IntIfSet(prop.DefaultReplicationFactor), v.IntIfSet(prop.MinInsyncReplicas)) {
 		req.Features = append(req.Features, kmsg.BrokerRegistrationRequestFeature{Name: f.Feature, MaxSupportedVersion: f.Max})
 	}
 	d, err := RegisterBroker(c.Env, req)

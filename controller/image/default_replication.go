@@ -5,31 +5,21 @@ import (
 	"math"
 	"slices"
 
-	"github.com/gregorbroker/gregor/protocol/configs"
-	"github.com/gregorbroker/gregor/protocol/configs/prop"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
-// A controller cannot read the files of other nodes. So a broker registers two of its settings, each as the highest
-// level of a feature gregor.KEY that is never finalized. The level is 0 if the file does not set the key.
-const settingFeaturePrefix = "gregor."
-
-// RegisteredSettings returns the features that describe the static configuration of a broker.
-func RegisteredSettings(static *configs.Values) (features []VersionRange) {
-	for _, key := range []prop.Int{prop.DefaultReplicationFactor, prop.MinInsyncReplicas} {
-		r := VersionRange{Feature: settingFeaturePrefix + key.Name()}
-		if static.IsSet(key) {
-			r.Max = int16(min(max(static.Int(key), 0), math.MaxInt16))
-		}
-		features = append(features, r)
+// RegisteredSettings returns the features that describe the file of a broker. An argument is 0 if the file does not set it.
+func RegisteredSettings(defaultReplicationFactor, minISR int32) []VersionRange {
+	level := func(value int32) int16 { return int16(min(max(value, 0), math.MaxInt16)) }
+	return []VersionRange{
+		{Feature: extensions.FactorSetting, Max: level(defaultReplicationFactor)},
+		{Feature: extensions.MinISRSetting, Max: level(minISR)},
 	}
-	return features
 }
 
-// StaticSetting returns the value of a key of RegisteredSettings in the broker's file, or 0 if the file does not set it.
-// The bool is false for Apache Kafka and for older releases.
-func (b *Broker) StaticSetting(key prop.Int) (value int, known bool) {
-	name := settingFeaturePrefix + key.Name()
+// StaticSetting returns the value of a feature of RegisteredSettings. The bool is false for Apache Kafka and for older releases.
+func (b *Broker) StaticSetting(name string) (value int, known bool) {
 	i := slices.IndexFunc(b.Features, func(r VersionRange) bool { return r.Feature == name })
 	if i < 0 {
 		return 0, false
@@ -43,15 +33,15 @@ func (b *Broker) AllCordoned() bool {
 	return len(b.Directories) > 0 && !slices.ContainsFunc(b.Directories, isOpen)
 }
 
-// WantedReplicas returns the highest default.replication.factor in the brokers' files, or else configs.DefaultReplicas.
+// WantedReplicas returns the highest default.replication.factor in the brokers' files, or else extensions.DefaultReplicas.
 func (c *Cluster) WantedReplicas() int {
 	highest := 0
 	c.EachBroker(func(b *Broker) bool {
-		value, _ := b.StaticSetting(prop.DefaultReplicationFactor)
+		value, _ := b.StaticSetting(extensions.FactorSetting)
 		highest = max(highest, value)
 		return true
 	})
-	return cmp.Or(highest, configs.DefaultReplicas)
+	return cmp.Or(highest, extensions.DefaultReplicas)
 }
 
 // DefaultReplicas returns the replication factor of a new topic if the controller does not set one. Brokers that are

@@ -2,13 +2,10 @@ package configs
 
 import "github.com/gregorbroker/gregor/protocol/configs/prop"
 
-// DefaultReplicas is the replication factor of a new topic if nobody has set one, and if the cluster has as many brokers.
-const DefaultReplicas = 3
-
 // These two values of min.insync.replicas are stored in the metadata. Apache Kafka and older releases parse them as
 // plain numbers, so all nodes of a cluster apply the same value. The sign records who has chosen it, and clients never see it.
 const (
-	// AutomaticMinISR is the value that the controller gives a topic with at least DefaultReplicas replicas if nobody has
+	// AutomaticMinISR is the value that the controller gives a topic with at least three replicas if nobody has
 	// set one. It is described as a default, so tools that manage a topic's own settings ignore it.
 	AutomaticMinISR = "+2"
 	// ChosenMinISR is the value 1 that an operator has set for the cluster. A controller stores a plain 1 by itself (KIP-966).
@@ -30,4 +27,12 @@ func BrokersDefault(key, described string) string {
 		return "1"
 	}
 	return described
+}
+
+// IntIfSet returns the value of a key that is set, and otherwise 0.
+func (v *Values) IntIfSet(key prop.Int) int32 {
+	if !v.IsSet(key) {
+		return 0
+	}
+	return v.Int(key)
 }

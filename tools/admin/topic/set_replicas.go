@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/protocol/configs"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/tools/admin/config"
 	"github.com/gregorbroker/gregor/tools/admin/moves"
 )
@@ -73,7 +74,7 @@ func minInSync(ctx context.Context, s *moves.Session, topic string, replicas int
 		return 0, errors.New("the broker does not show its min.insync.replicas")
 	}
 	value := *entries[i].Value
-	if replicas < configs.DefaultReplicas && entries[i].Source == "DEFAULT_CONFIG" { // the controller removes its automatic value
+	if replicas < extensions.DefaultReplicas && entries[i].Source == "DEFAULT_CONFIG" { // the controller removes its automatic value
 		value = configs.BrokersDefault(entries[i].Key, value)
 	}
 	return strconv.Atoi(value)
