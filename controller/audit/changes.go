@@ -7,6 +7,7 @@ import (
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/controller/records"
 	"github.com/gregorbroker/gregor/protocol/configs"
+	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -65,6 +66,12 @@ func describe(c *Change, img *image.Image, rec records.Record) {
 			if copied.Value != nil {
 				text := hidden
 				copied.Value = &text
+			}
+		}
+		if r.Name == prop.MinInsyncReplicas.Name() {
+			old = configs.DescribedMinISR(old)
+			if r.Value != nil {
+				copied.Value = new(configs.DescribedMinISR(*r.Value))
 			}
 		}
 		if c.New = copied; had {

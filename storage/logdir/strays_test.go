@@ -45,15 +45,17 @@ func TestStraysAreMeasuredUntilTheyAreDeleted(t *testing.T) {
 		t.Helper()
 		n.now += strayCheckMs
 		s.Retired.MeasureStrays(n.now)
-		if got := s.AllDirs()[0].Strays(); got != want {
+		got := s.AllDirs()[0].Strays()
+		got.Latest, _, _ = strings.Cut(filepath.Base(got.Latest), ".")
+		if got != want {
 			t.Errorf("got %+v, want %+v", got, want)
 		}
 	}
-	measure(Strays{Folders: 1, Bytes: 100})
+	measure(Strays{Folders: 1, Bytes: 100, Latest: tp1.String()})
 	n.must(s.RemoveNow(tp0))
-	measure(Strays{Folders: 2, Bytes: 123})
+	measure(Strays{Folders: 2, Bytes: 123, Latest: tp0.String()})
 	n.must(mem.RemoveAll(old))
-	measure(Strays{Folders: 1, Bytes: 23})
+	measure(Strays{Folders: 1, Bytes: 23, Latest: tp0.String()})
 	if want := []string{"/d: directories: 1, bytes: 100", "/d: directories: 2, bytes: 123"}; !slices.Equal(warnings, want) {
 		t.Errorf("warnings %q, want %q", warnings, want)
 	}
