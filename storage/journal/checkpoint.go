@@ -16,11 +16,11 @@ import (
 // files at once, which would delay the commits.
 const Interval = 20 * time.Second
 
-// A checkpoint leaves most of a small cloud volume to the commits: it writes 1,000 files, or 40 MB, a second.
 const (
-	timePerFile = time.Millisecond
-	timePerByte = 25 * time.Nanosecond
-	leastPause  = 4 * time.Millisecond
+	// stepLogs is the number of logs that a checkpoint passes to SyncLogs at a time, unless it is urgent.
+	stepLogs = 32
+	// writePoll is the time after which a checkpoint looks again whether a commit has ended.
+	writePoll = 4 * time.Millisecond
 )
 
 // IsEmpty reports whether the journal needs no more checkpoint before its next commit.
@@ -39,10 +39,14 @@ func (j *Journal) Checkpoint(pause func(time.Duration) bool) {
 	logs := slices.Collect(maps.Keys(j.logs[file]))
 	j.mu.Unlock()
 	slices.SortFunc(logs, compareLogs) // simulations must not depend on the order of a map
-	if !j.startWriteback(logs, pause) {
-		return
+	var err error
+	for len(logs) > 0 && err == nil {
+		if !pause(0) {
+			return
+		}
+		n := j.nextStep(len(logs))
+		err, logs = j.o.SyncLogs(logs[:n]), logs[n:]
 	}
-	err := j.o.SyncLogs(logs)
 	if err == nil {
 		err = j.free(file, pause)
 	}
@@ -55,25 +59,15 @@ func compareLogs(a, b *partlog.Log) int {
 	return cmp.Or(strings.Compare(a.TP().Topic, b.TP().Topic), cmp.Compare(a.TP().Partition, b.TP().Partition))
 }
 
-// startWriteback lets the kernel write the segments gradually, so that their sync has little to do.
-func (j *Journal) startWriteback(logs []*partlog.Log, pause func(time.Duration) bool) bool {
-	var due time.Duration
-	for _, l := range logs {
-		if n := l.StartWriteback(); n > 0 {
-			due += max(timePerFile, time.Duration(n)*timePerByte)
-		}
-		if due < leastPause {
-			continue
-		}
-		j.mu.Lock()
-		isUrgent := j.files.isUrgent()
-		j.mu.Unlock()
-		if !isUrgent && !pause(due) {
-			return false
-		}
-		due = 0
+// nextStep returns how many of the remaining logs are synced together. In small steps the commits never wait behind many
+// writes. All at once costs the disk less, which matters when the journal is filling.
+func (j *Journal) nextStep(remaining int) int {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if j.files.isUrgent() {
+		return remaining
 	}
-	return true
+	return min(remaining, stepLogs)
 }
 
 // free empties the sealed file, whose segments are synced.
@@ -81,7 +75,7 @@ func (j *Journal) free(file int, pause func(time.Duration) bool) error {
 	j.mu.Lock()
 	for j.files.writing[file] { // a commit has begun just before the file was sealed
 		j.mu.Unlock()
-		if !pause(leastPause) {
+		if !pause(writePoll) {
 			return nil
 		}
 		j.mu.Lock()

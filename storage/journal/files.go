@@ -80,7 +80,7 @@ func (f *files) free() {
 	f.size[i], f.used[i], f.sealed = f.used[i], 0, false
 }
 
-// isUrgent reports whether the active file may be full before a paced checkpoint has ended.
+// isUrgent reports whether the active file may be full before a checkpoint in small steps has ended.
 func (f *files) isUrgent() bool { return f.used[f.active()] > f.capacity/4 }
 
 // isEmpty reports whether both files have no bytes, so that no checkpoint is necessary.

@@ -13,7 +13,7 @@ import (
 )
 
 // parallelCheckpointSyncs leaves a disk room for the commits of its journal.
-const parallelCheckpointSyncs = 8
+const parallelCheckpointSyncs = 4
 
 // replayJournal completes the segments after a crash. It must run before the partitions are listed.
 func (s *Set) replayJournal(d *Dir) error {

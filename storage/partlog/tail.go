@@ -113,9 +113,9 @@ func (t *Tail) Confirm() {
 	}
 }
 
-// StartWriteback asks the kernel to write the bytes of the active segment that are durable only in a journal, and returns
-// their number. It makes nothing durable.
-func (l *Log) StartWriteback() int64 {
+// StartWriteback asks the kernel to write the bytes of the active segment that are durable only in a journal.
+// It makes nothing durable.
+func (l *Log) StartWriteback() {
 	l.mu.Lock()
 	s, from, n := l.segs.active(), int64(l.writtenBytes), int64(l.syncedBytes-l.writtenBytes)
 	var f *segment.File
@@ -125,12 +125,10 @@ func (l *Log) StartWriteback() int64 {
 		}
 	}
 	l.mu.Unlock()
-	if f == nil {
-		return 0
+	if f != nil {
+		defer f.Release()
+		f.StartWriteback(from, n)
 	}
-	defer f.Release()
-	f.StartWriteback(from, n)
-	return n
 }
 
 // IsJournaled reports whether a journal may have the only durable copy of some batches. SyncSegments ends that.

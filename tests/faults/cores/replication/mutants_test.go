@@ -161,8 +161,8 @@ var durabilityMutants = []mutant.Mutant{
 		New:  "	if MUTANT {\n		return nil\n	}\n	return f.Sync()\n"}}},
 	{Name: "a checkpoint of the journal syncs no segment", Edits: []mutant.Edit{{
 		File: "storage/journal/checkpoint.go",
-		Old:  "	err := j.o.SyncLogs(logs)\n",
-		New:  "	if MUTANT {\n		logs = nil\n	}\n	err := j.o.SyncLogs(logs)\n"}}},
+		Old:  "	for len(logs) > 0 &&",
+		New:  "	for !MUTANT && len(logs) > 0 &&"}}},
 	{Name: "a roll leaves records in the journal", Edits: []mutant.Edit{{
 		File: "storage/partlog/roll.go",
 		Old:  "|| journaled {",
