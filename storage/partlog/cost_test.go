@@ -1,7 +1,6 @@
 package partlog
 
 import (
-	"errors"
 	"syscall"
 	"testing"
 
@@ -32,24 +31,32 @@ func TestReadersOfTheNewestBatchDoNotSearchTheFile(t *testing.T) {
 	}
 }
 
-func TestTickWritesNoIndexOfTheActiveSegment(t *testing.T) {
+func TestBusyLogWritesItsIndexSeldom(t *testing.T) {
 	fsys := vfs.NewMem()
 	l := mustOpen(t, testOptions(fsys, testEnv(t), new(DefaultConfig())))
-	const index = "/data/orders-3/00000000000000000000.index"
-	for range 3 {
-		appendIndexed(t, l)
-		if err := errors.Join(l.Tick(testNow), l.Tick(testNow)); err != nil {
+	entriesAfterTick := func() int64 {
+		if err := l.Tick(testNow); err != nil {
 			t.Fatal(err)
 		}
+		info, err := fsys.Stat("/data/orders-3/00000000000000000000.index")
+		if err != nil {
+			t.Fatal(err)
+		}
+		return info.Size / 8
 	}
-	if _, err := fsys.Stat(index); err == nil {
-		t.Error("a tick has written the index")
+	appendIndexed(t, l)
+	for tick := range int64(2 * indexTicks) {
+		appendIndexed(t, l)
+		if got, want := entriesAfterTick(), 1+tick/indexTicks*indexTicks; got != want {
+			t.Fatalf("tick %d: the file has %d entries, want %d", tick, got, want)
+		}
 	}
-	if _, err := l.SaveIfGrown(1); err != nil {
-		t.Fatal(err)
-	}
-	if info, err := fsys.Stat(index); err != nil || info.Size != 2*8 {
-		t.Errorf("after a save the index has %d bytes: %v", info.Size, err)
+	appendIndexed(t, l)
+	entriesAfterTick()
+	appendIndexed(t, l)
+	entriesAfterTick()
+	if got := entriesAfterTick(); got != 2*indexTicks+2 {
+		t.Fatalf("after a tick without use, the file has %d entries", got)
 	}
 }
 

@@ -274,6 +274,10 @@ func (l *Log) Tick(now int64) error {
 	filesErr := errors.Join(l.emptyTrash(now), l.updateList())
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	savesIndexes := !l.used || l.skipSaves == 0
+	if s := l.segs.active(); s != nil && savesIndexes && s.HasUnsavedIndexes() {
+		_ = l.unlockedFor(s, l.dir.indexEndsPrefetch(s.Base)) // the state is examined again
+	}
 	if l.closed || l.failed != nil {
 		return l.failed
 	}
@@ -282,10 +286,11 @@ func (l *Log) Tick(now int64) error {
 	}
 	l.hints.tick(l.end)
 	l.producers.count()
-	if l.used {
+	busy := l.used
+	if busy {
 		l.used, l.lastUse = false, now
 	}
-	return errors.Join(filesErr, l.saveAborts(), l.unloadSealed())
+	return errors.Join(filesErr, l.saveActiveIndexes(busy), l.unloadSealed())
 }
 
 // TickBacklog returns the number of segments whose files Tick may have to sync or remove.
@@ -378,14 +383,24 @@ func (l *Log) unloadSealed() error {
 	return nil
 }
 
-// saveAborts writes the transaction index of the active segment. Its offset and time indexes wait for a Saving or a roll,
-// because the kernel would write those of all logs at once, and delay the syncs for which producers wait. Callers hold mu.
-func (l *Log) saveAborts() error {
+// indexTicks is the number of ticks between two writes of the offset and time indexes of a log that is used in each tick. A
+// write opens two files, which costs as much as several small appends.
+const indexTicks = 60
+
+// saveActiveIndexes writes the index entries of the active segment for tools that read the files. Callers hold mu.
+func (l *Log) saveActiveIndexes(busy bool) (err error) {
 	s := l.segs.active()
 	if s == nil || !s.Active {
 		return nil
 	}
-	if err := s.SaveTxns(); err != nil && !vfs.Unavailable(err) {
+	if busy && l.skipSaves > 0 {
+		l.skipSaves--
+		err = s.SaveTxns()
+	} else {
+		l.skipSaves = indexTicks - 1
+		err = s.Save(false, false)
+	}
+	if err != nil && !vfs.Unavailable(err) {
 		return l.failUnlessTemporary("save an index", err)
 	}
 	return nil

@@ -181,6 +181,7 @@ type unsaved struct {
 	// epochsRebuilt: the epoch history was rebuilt from the batches. From now on, a batch that contradicts
 	// the history is considered damaged.
 	epochsRebuilt bool
+	skipSaves     uint8 // see indexTicks
 	// recoveredMarkers: the recovery has found markers after the recovery point. The transaction indexes may lack their aborts
 	// until the producer state is loaded.
 	recoveredMarkers bool

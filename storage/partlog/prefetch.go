@@ -54,6 +54,20 @@ func (l *Log) AppendNeedsDisk() bool {
 	return !files.Cached()
 }
 
+// indexEndsPrefetch returns a function that brings the last pages of a segment's index files into the page cache. The kernel must
+// read them before it appends to them. That takes long only while loads fill the disk's queue. Callers hold mu.
+func (d *folder) indexEndsPrefetch(base ids.Offset) func() {
+	if !vfs.OldPagesOf(d.FS).Loading() {
+		return func() {}
+	}
+	stem := d.Path + "/" + segment.FileName(base, "")
+	return func() {
+		for _, suffix := range segment.Suffixes[1:] {
+			vfs.Prefetch(d.FS, stem+suffix, 1)
+		}
+	}
+}
+
 // sequential returns a view of a log file for a reader of the whole segment. It takes over the caller's reference.
 func (d *folder) sequential(f *segment.File, size int64) *segment.File {
 	return f.Through(vfs.OldPagesOf(d.FS).SequentialReader(f.File, size))
