@@ -81,6 +81,8 @@ type produceCall struct {
 	// leadershipFailed is true after this broker has waited to become the leader of a partition, and the wait
 	// has timed out. The request then does not wait for other partitions.
 	leadershipFailed bool
+	// hasFollowers is true if a partition is replicated. It is only set for a request without time; see timeout.
+	hasFollowers bool
 	// claims has one flag per partition. Only the goroutine that sets the flag may store the partition's
 	// result. The flags are needed only with acks=-1, because the completed append and the timeout may
 	// then both try to store a result.
@@ -240,6 +242,9 @@ func (p *produceCall) append(n int, t *kmsg.ProduceRequestTopic, in *kmsg.Produc
 
 func (p *produceCall) appendBatch(b unconfirmed) {
 	n, part, out := b.n, b.part, b.out
+	if p.req.Acks == -1 && p.req.TimeoutMillis <= 0 && len(part.Followers()) > 0 {
+		p.hasFollowers = true
+	}
 	o := replica.AppendOptions{Acks: p.req.Acks, Origin: partlog.Client, Epoch: ids.NoEpoch, Wakes: &p.wakes, Transaction: b.check,
 		Sender: partlog.Sender{Owner: p.c.Owner(), Inspection: b.seen}, Connection: p.c.Conn.Number(), NewProducers: p}
 	o.MayReuseSequences = b.batch.HasProducerID() && !p.recoversInNewEpoch()
@@ -387,9 +392,21 @@ func omitsLogStart(code int16) bool {
 // goroutine that replies can stop the timer.
 func (p *produceCall) finishStart() {
 	if p.req.Acks == -1 && p.unfinished.Load() > 1 {
-		p.timer = time.AfterFunc(time.Duration(p.req.TimeoutMillis)*time.Millisecond, p.timeOut)
+		p.timer = time.AfterFunc(p.timeout(), p.timeOut)
 	}
 	p.done()
+}
+
+// diskTimeout is the time for which a request without time of its own waits for this broker's disk.
+const diskTimeout = 30 * time.Second
+
+// timeout returns the time for which the reply waits. Apache Kafka never lets a partition with one replica time out, so
+// a client that sends no time works there, and must work here.
+func (p *produceCall) timeout() time.Duration {
+	if p.req.TimeoutMillis <= 0 && !p.hasFollowers {
+		return diskTimeout
+	}
+	return time.Duration(p.req.TimeoutMillis) * time.Millisecond
 }
 
 // timeOut sets REQUEST_TIMED_OUT for the partitions that were not replicated in time. Their

@@ -128,6 +128,7 @@ func (o Options) formatDir(dir string) error {
 	if err := o.FS.MkdirAll(dir); err != nil {
 		return err
 	}
+	_ = o.FS.SyncDir(filepath.Dir(dir)) // the node may lack the right to read it, but then somebody else has created dir
 	if err := o.removeCleanFile(dir); err != nil {
 		return err
 	}
