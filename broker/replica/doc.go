@@ -18,7 +18,7 @@
 //	batch_order.go, reused_sequences.go        keep a producer's batches in order after a failed one
 //	transaction_guards.go, marker_fence.go     reject late batches and markers of transactions
 //	closed_topics.go, schema_rules.go          topics that are closed to producers, or validate schemas
-//	flush.go                                   waits until appended records are on the disk
+//	flush.go, sync_wait.go                     wait until appended records are on the disk
 //
 // Leadership, about which package authority decides:
 //

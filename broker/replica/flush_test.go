@@ -51,7 +51,7 @@ func (g *syncGate) SyncDir(name string) error {
 
 func (f gatedFile) Sync() error {
 	g := f.g
-	hasRecords := strings.HasSuffix(f.Name(), ".log") || strings.Contains(f.Name(), "/gregor-journal-")
+	hasRecords := strings.HasSuffix(f.Name(), ".log") || strings.Contains(f.Name(), "/gregor-journal.")
 	if g.syncs.Add(1); g.held.Load() && strings.HasPrefix(f.Name(), g.dir) && hasRecords {
 		g.waiting.Add(1)
 		defer g.waiting.Add(-1)

@@ -1,11 +1,16 @@
 package replica
 
 import (
+	"fmt"
+	"math/rand/v2"
 	"syscall"
 	"testing"
 	"testing/synctest"
+	"time"
 
+	"github.com/gregorbroker/gregor/broker/replica/disks"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
 // syncedTopic returns a broker with the topic t, which has the default durability. Each partition has one record.
@@ -82,4 +87,60 @@ func TestFollowersCopyDuringTheLeadersSync(t *testing.T) {
 			t.Error("no answer after the sync")
 		}
 	})
+}
+
+func TestFirstRecordsOfAWideTopicShareASync(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const partitions = 500
+		w := newWorld(t)
+		g := w.gate("/data/")
+		w.open()
+		t.Cleanup(w.m.workers.Stop)
+		w.create("t", 1, partitions, 1)
+		w.alter("t", "gregor.fsync.enable", "true")
+		g.syncs.Store(0)
+		g.held.Store(true)
+		var got answers
+		for i := range partitions {
+			got.send(w, int32(i), -1)
+		}
+		const alone = 2 * disks.MaxParallelFlushes // those that run, and those that wait
+		if got.ok.Load() != partitions-alone || g.syncs.Load() > 4*alone {
+			t.Errorf("%d answers after %d syncs of files", got.ok.Load(), g.syncs.Load())
+		}
+		g.held.Store(false)
+		for range disks.MaxParallelFlushes {
+			g.end(nil)
+		}
+		disk := g.FS.(*vfs.Mem).CrashClone(0, rand.New(rand.NewPCG(0, 0)))
+		for i := range partitions {
+			if info, err := disk.Stat(fmt.Sprintf("/data/t-%d/00000000000000000000.log", i)); err != nil || info.Size == 0 {
+				t.Fatalf("after a power cut, partition %d has %d bytes: %v", i, info.Size, err)
+			}
+		}
+	})
+}
+
+func TestSyncWaitEndsWithTheSyncOrItsLimit(t *testing.T) {
+	for _, ends := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			w, g := syncedTopic(t, 1, 1)
+			new(answers).send(w, 0, 1)
+			p, err := w.m.Get(tp("t", 0))
+			if err != nil {
+				t.Fatal(err)
+			}
+			var syncs SyncWait
+			syncs.Add(p)
+			began := time.Now()
+			syncs.Wait(func() {
+				if ends {
+					g.results <- nil
+				}
+			})
+			if waited := time.Since(began); (p.HighWatermark() == 2) != ends || (waited == 0) != ends {
+				t.Errorf("high watermark %d after %v", p.HighWatermark(), waited)
+			}
+		})
+	}
 }

@@ -112,7 +112,9 @@ func empty(f vfs.File, used, size int64) error {
 	if used == 0 {
 		return nil
 	}
-	if _, err := f.WriteAt(vfs.AlignedBuffer(blockBytes)[:blockBytes], 0); err != nil {
+	block := vfs.AlignedBuffer(blockBytes)[:blockBytes]
+	sealFrame(block[:frameBytes], 0)
+	if _, err := f.WriteAt(block, 0); err != nil {
 		return err
 	}
 	return f.Sync()

@@ -20,7 +20,7 @@
 //  1. An entry says: the segment has these bytes at this position. Segments only grow, so an entry stays true, and
 //     Replay may apply it twice, or long after its checkpoint.
 //  2. An entry applies only while its log's folder has the entry's token, which is the name of an empty file. A
-//     truncation replaces the token. A new folder of the same name gets another one. Apache Kafka and earlier releases
+//     truncation and a roll replace the token. A new folder of the same name gets another one. Apache Kafka and earlier releases
 //     remove the file when they open the log.
 //  3. An entry applies only to the last segment of its log. Retention and compaction change only earlier ones.
 //  4. Before entries cease to apply, their bytes are durable in the segment: it is synced before the next segment is
@@ -58,7 +58,8 @@
 // journal. A file keeps the bytes of deleted records for at most three times Interval.
 //
 // If another server has opened the directory after a power cut, its segments may lack bytes that only the journal has.
-// Replay then changes no segment, and returns those bytes, which the owner sets aside.
+// Replay then changes no segment, and returns those bytes, which the owner sets aside. So it does with the entries
+// that follow a damaged one.
 //
 // To test a change: go test ./storage/journal, then make simulate-replication.
 package journal

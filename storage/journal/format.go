@@ -14,8 +14,8 @@ import (
 //	entry  [token: uint64][topic id: 16 bytes][partition: int32][segment's base offset: int64][position: uint32]
 //	       [length of the data: uint32][length of the topic's name: uint16] name data
 //
-// The lap counts the uses of the files. It tells the frames of the latest use from older ones after them. A block that
-// begins with zeros ends the file.
+// The lap counts the uses of the files. It tells the frames of the latest use from older ones after them. A file whose
+// first frame has no entries is empty.
 
 const (
 	magic      = 0x47524a31 // "GRJ1"
@@ -59,9 +59,6 @@ func sealFrame(frame []byte, lap uint64) {
 
 // wholeBlocks rounds a size up to a multiple of blockBytes.
 func wholeBlocks(n int) int { return (n + blockBytes - 1) / blockBytes * blockBytes }
-
-// endsFile reports whether no frame follows the beginning of a block.
-func endsFile(header []byte) bool { return binary.BigEndian.Uint64(header) == 0 }
 
 // frameSize returns the size of the frame with this header, without its padding. It returns 0 if this is no header.
 func frameSize(header []byte) int {

@@ -17,7 +17,7 @@ const MaxFileBytes = 64 << 20
 // ErrNoRoom means that a frame was not written, because the journal or the disk is full. Its logs must sync themselves.
 var ErrNoRoom = errors.New("the journal has no room")
 
-var fileNames = [2]string{privatefile.Journal0, privatefile.Journal1}
+var fileNames = [2]string{privatefile.JournalA, privatefile.JournalB}
 
 // Options are the arguments of New.
 type Options struct {

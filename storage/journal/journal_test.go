@@ -119,7 +119,8 @@ func (w *world) replay(fsys vfs.FS) (aside []Entry, warnings []error) {
 	w.t.Helper()
 	pool := vfs.NewPool(fsys, w.dir, vfs.NewDescriptors(0))
 	defer pool.Close()
-	w.must(Replay(ReplayOptions{FS: pool, Dir: w.dir, Parallel: 1, Warn: func(err error) { warnings = append(warnings, err) },
+	w.must(Replay(ReplayOptions{FS: pool, Dir: w.dir, Parallel: 1, OnSynced: func(ids.TopicPartition) {},
+		Warn: func(err error) { warnings = append(warnings, err) },
 		SetAside: func(entries []Entry) error {
 			aside = append(aside, entries...)
 			return nil
@@ -212,8 +213,8 @@ func TestIdleJournalKeepsNoRecords(t *testing.T) {
 
 func TestShortageDoesNotStopTheJournal(t *testing.T) {
 	for _, fault := range []vfs.Fault{
-		{Op: vfs.OpWrite, Name: "journal-0", Err: vfs.ErrNoSpace, Short: true},
-		{Op: vfs.OpOpen, Name: "journal-0", Err: syscall.EMFILE},
+		{Op: vfs.OpWrite, Name: "journal.a", Err: vfs.ErrNoSpace, Short: true},
+		{Op: vfs.OpOpen, Name: "journal.a", Err: syscall.EMFILE},
 	} {
 		w := newWorld(t, MaxFileBytes)
 		w.fs.Set(fault)
@@ -229,7 +230,7 @@ func TestShortageDoesNotStopTheJournal(t *testing.T) {
 func TestFailedCommitStopsTheJournal(t *testing.T) {
 	for _, cause := range []error{syscall.EIO, vfs.ErrNoSpace} {
 		w := newWorld(t, MaxFileBytes)
-		w.fs.Set(vfs.Fault{Op: vfs.OpSync, Name: "journal-0", Err: cause, Times: 1})
+		w.fs.Set(vfs.Fault{Op: vfs.OpSync, Name: "journal.a", Err: cause, Times: 1})
 		for range 2 {
 			if err := w.commit("lost"); !errors.Is(err, partlog.ErrFailed) || len(w.failures) != 1 {
 				t.Fatal(err, w.failures)
@@ -256,21 +257,65 @@ func TestFailedCheckpointKeepsTheJournal(t *testing.T) {
 	}
 }
 
+// The last frame may be torn. An invalid frame before it is damage, and the records after it are set aside.
 func TestTornAndDamagedFrames(t *testing.T) {
-	for frame, isDamage := range map[int]bool{1: true, 2: false} {
-		w := newWorld(t, MaxFileBytes)
-		for _, value := range []string{"frame 0", "frame 1", "frame 2"} {
-			w.must(w.commit(value))
+	for frame := range 3 {
+		for _, damage := range []func([]byte){func(b []byte) { b[100]++ }, func(b []byte) { clear(b[:512]) }} {
+			w := newWorld(t, MaxFileBytes)
+			for _, value := range []string{"frame 0", "frame 1", "frame 2"} {
+				w.must(w.commit(value))
+			}
+			disk := w.powerCut()
+			b := w.read(disk, "/"+fileNames[0])
+			damage(b[frame*blockBytes:])
+			w.write(disk, "/"+fileNames[0], b)
+			aside, warnings := w.replay(disk)
+			got := w.read(disk, segmentName)
+			if !bytes.HasPrefix(w.read(w.mem, segmentName), got) || bytes.Count(got, []byte("frame")) != frame {
+				t.Errorf("frame %d: the segment is %q", frame, got)
+			}
+			kept := 0
+			for _, e := range aside {
+				kept += bytes.Count(e.Data, []byte("frame"))
+			}
+			if kept != 2-frame || len(warnings) != frame%2 {
+				t.Errorf("frame %d: %d records were set aside, with the warnings %v", frame, kept, warnings)
+			}
 		}
-		disk := w.powerCut()
-		b := w.read(disk, "/"+fileNames[0])
-		b[frame*blockBytes+100]++
-		w.write(disk, "/"+fileNames[0], b)
-		_, warnings := w.replay(disk)
-		got := w.read(disk, segmentName)
-		if len(warnings) > 0 != isDamage || !bytes.HasPrefix(w.read(w.mem, segmentName), got) || bytes.Count(got, []byte("frame")) != frame {
-			t.Errorf("frame %d: warnings %v, and the segment is %q", frame, warnings, got)
+	}
+}
+
+// removeToken does what another server, or an operator who frees space, does.
+func (w *world) removeToken(disk vfs.FS) {
+	names, err := disk.ReadDir("/d/t-0")
+	w.must(err)
+	for _, e := range names {
+		if strings.HasSuffix(e.Name, ".deleted") {
+			w.must(errors.Join(disk.Remove("/d/t-0/"+e.Name), disk.SyncDir("/d/t-0")))
 		}
+	}
+}
+
+func TestCheckpointReplacesARemovedToken(t *testing.T) {
+	w := newWorld(t, MaxFileBytes)
+	w.must(w.commit("second"))
+	w.removeToken(w.mem)
+	w.checkpoint()
+	w.must(w.commit("third"))
+	w.wantRestored()
+}
+
+// The cleaner rewrites a sealed segment, and a truncation that removes the next one is interrupted.
+func TestEntriesNeverApplyAfterARoll(t *testing.T) {
+	w := newWorld(t, MaxFileBytes)
+	first := w.read(w.mem, segmentName)
+	w.must(w.commit("compacted away"))
+	w.must(errors.Join(w.log.Roll(), w.mem.SyncDir("/d/t-0")))
+	disk := w.powerCut()
+	w.write(disk, segmentName, first)
+	w.must(disk.Remove("/d/t-0/00000000000000000002.log"))
+	if w.replay(disk); !bytes.Equal(w.read(disk, segmentName), first) {
+		t.Error("the replay has changed the segment")
 	}
 }
 
@@ -282,13 +327,7 @@ func TestReplayLeavesTheLogOfAnotherServerAlone(t *testing.T) {
 		if !setsAside {
 			w.write(disk, segmentName, w.read(w.mem, segmentName))
 		}
-		names, err := disk.ReadDir("/d/t-0")
-		w.must(err)
-		for _, e := range names {
-			if strings.HasSuffix(e.Name, ".deleted") {
-				w.must(disk.Remove("/d/t-0/" + e.Name))
-			}
-		}
+		w.removeToken(disk)
 		theirs := append(w.read(disk, segmentName), strings.Repeat("their batch", 20)...)
 		w.write(disk, segmentName, theirs)
 		aside, _ := w.replay(disk)

@@ -85,7 +85,7 @@ func (c *Contents) readFile(f vfs.File) (all []Entry, _ error) {
 			position += blockBytes
 			continue
 		}
-		if len(all) > 0 && lap != latest {
+		if len(entries) == 0 || len(all) > 0 && lap != latest {
 			return all, nil
 		}
 		if invalid >= 0 && len(all) > 0 {
@@ -97,14 +97,11 @@ func (c *Contents) readFile(f vfs.File) (all []Entry, _ error) {
 }
 
 // readFrame returns the bytes that the header at a position announces, or nil if it is no header or the file is too
-// short. The error is io.EOF if no frame follows.
+// short. The error is io.EOF at the end of the file.
 func readFrame(f vfs.File, position int64) ([]byte, error) {
 	header := make([]byte, frameBytes)
 	if _, err := f.ReadAt(header, position); err != nil {
 		return nil, err
-	}
-	if endsFile(header) {
-		return nil, io.EOF
 	}
 	size := frameSize(header)
 	if size == 0 {
@@ -173,15 +170,15 @@ func joined(entries []Entry) (runs []Entry) {
 
 func (e *Entry) end() int64 { return e.Position + int64(len(e.Data)) }
 
-// patches returns what must be written to a segment of the given size, for its entries that apply. An entry after the end of
-// the file is left out, because the bytes before it are lost.
-func patches(entries []Entry, size int64) []Entry {
+// patches returns what must be written to a segment of the given size, for its entries that apply. `detached` are those
+// after a gap, which only damage or a truncation leaves.
+func patches(entries []Entry, size int64) (fitting, detached []Entry) {
 	runs := joined(entries)
 	for i := range runs {
 		if runs[i].Position > size {
-			return runs[:i]
+			return runs[:i], runs[i:]
 		}
 		size = max(size, runs[i].end())
 	}
-	return runs
+	return runs, nil
 }

@@ -7,9 +7,12 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
 
 	"github.com/gregorbroker/gregor/internal/parallel"
+	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/deletion"
+	"github.com/gregorbroker/gregor/storage/partlog"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
@@ -18,8 +21,11 @@ type ReplayOptions struct {
 	FS       *vfs.Pool
 	Dir      string
 	Parallel int // the number of segments that are written at a time
-	// SetAside must durably keep entries that a segment lacks, after another server has opened its log.
+	// SetAside must durably keep entries that a segment lacks and cannot take: another server has opened its log, or the
+	// entries before them are damaged.
 	SetAside func([]Entry) error
+	// OnSynced is called for each log whose files are all durable when Replay has succeeded. It may be called concurrently.
+	OnSynced func(ids.TopicPartition)
 	// Warn reports damage of the journal.
 	Warn func(error)
 }
@@ -52,7 +58,7 @@ func Replay(o ReplayOptions) error {
 	return Remove(o.FS, o.Dir)
 }
 
-// replaySegment applies the entries of one segment. If their fate is foreign, it returns those that the segment lacks.
+// replaySegment applies the entries of one segment. It returns those that must be set aside.
 func (o *ReplayOptions) replaySegment(entries []Entry) ([]Entry, error) {
 	fate, err := entries[0].fate(o.FS, o.Dir)
 	if err != nil || fate == obsolete {
@@ -71,15 +77,20 @@ func (o *ReplayOptions) replaySegment(entries []Entry) ([]Entry, error) {
 		return nil, err
 	}
 	// Bytes that seem to be there are written too. After a failed sync they may be only in the page cache.
-	for _, e := range patches(entries, size) {
+	fitting, detached := patches(entries, size)
+	for _, e := range fitting {
 		if _, err := f.WriteAt(e.Data, e.Position); err != nil {
 			return nil, err
 		}
 	}
-	if o.FS.CanSyncAll(f.Name()) {
-		return nil, nil
+	if len(detached) > 0 && partlog.IsTruncating(o.FS, filepath.Dir(f.Name())) {
+		detached = nil
 	}
-	return nil, f.Sync()
+	if o.FS.CanSyncAll(f.Name()) {
+		return detached, nil
+	}
+	o.OnSynced(entries[0].TP) // its names and earlier segments were durable before it got an entry
+	return detached, f.Sync()
 }
 
 // lacking returns the entries whose bytes differ from those of the file.

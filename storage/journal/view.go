@@ -62,7 +62,8 @@ func (p *Pending) add(fsys vfs.FS, dir string, entries []Entry) error {
 	if err != nil {
 		return err
 	}
-	differing, err := lacking(f, patches(entries, size))
+	fitting, _ := patches(entries, size)
+	differing, err := lacking(f, fitting)
 	for _, e := range differing {
 		p.Bytes += int64(len(e.Data))
 	}

@@ -31,14 +31,15 @@ func (s *Set) replayJournal(d *Dir) error {
 					return err
 				}
 			}
-			warn(entries[0].TP, "another server has opened the log after a crash, and the log is missing records of the "+
-				"journal, which were set aside: if no other replica has them, read them with 'gregor dump'; then "+
+			warn(entries[0].TP, "records of the journal were set aside, because the journal is damaged, or another server "+
+				"has opened the log after a crash: if no other replica has them, read them with 'gregor dump'; then "+
 				"delete the directory", errors.New(path))
 			return nil
 		},
+		OnSynced: func(tp ids.TopicPartition) { d.replayed.Store(d.Path+"/"+tp.String(), nil) },
 		Warn: func(err error) {
 			warn(ids.TopicPartition{}, "the journal is damaged, so the latest records of some partitions may be "+
-				"missing on this broker: run 'gregor doctor', and check the disk", err)
+				"missing on this broker: check the disk, and write them again unless other replicas have them", err)
 		},
 	})
 }
@@ -90,7 +91,8 @@ func (s *Set) syncLeaving(d *Dir, list []removal) error {
 // system replaces four for each partition.
 func (d *Dir) isSynced(path string) (bool, error) {
 	if !d.fs.CanSyncAll(path) {
-		return false, nil
+		_, isReplayed := d.replayed.LoadAndDelete(path)
+		return isReplayed, nil
 	}
 	err := d.fs.SyncAllOnce()
 	return err == nil, err
@@ -101,4 +103,24 @@ func (s *Set) closeJournals() {
 	for _, d := range s.dirs {
 		d.Journal.Close()
 	}
+}
+
+// CanSyncTogether reports whether SyncTogether can sync any log. It does no I/O.
+func (d *Dir) CanSyncTogether() bool { return d.fs.HasVolume() }
+
+// SyncTogether makes logs durable with one sync of the file system, and reports for each whether it has. The others must
+// sync themselves.
+func (d *Dir) SyncTogether(logs []*partlog.Log) (isSynced []bool) {
+	shared := make([]*partlog.SharedSync, len(logs))
+	for i, l := range logs {
+		if d.fs.CanSyncAll(l.Dir()) {
+			shared[i] = l.BeginSharedSync()
+		}
+	}
+	err := d.fs.SyncAll()
+	isSynced = make([]bool, len(logs))
+	for i, s := range shared {
+		isSynced[i] = s != nil && s.End(err) == nil
+	}
+	return isSynced
 }

@@ -88,6 +88,7 @@ type Dir struct {
 	cordoned      atomic.Bool
 	partitions    atomic.Int64 // number of partitions, including copies
 
+	replayed       sync.Map             // the folders that the replay of the journal has synced one by one, until they are opened
 	renamedAtStart []ids.TopicPartition // the partitions of folders with a suffix, until Open returns
 
 	ignoresCase bool

@@ -7,6 +7,7 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/partlog/defects"
 	"github.com/gregorbroker/gregor/storage/producers"
 	"github.com/gregorbroker/gregor/storage/segment"
 )
@@ -37,6 +38,9 @@ func (l *Log) replayBatches(s *segment.Segment, from ids.Offset, f func(h *segme
 		return err
 	}
 	r.start = r.pos
+	// After a failover a follower rebuilds the state that it has just had, while producers wait for it. It does not verify
+	// again what has stayed in the page cache.
+	r.verifies = l.producers.truncated != nil && l.defects.list.Count(defects.Damage) == 0 && file.IsResident(r.pos, sizeOf(s)-r.pos)
 	reachedGap := false
 	err = scanProducers(segment.NewScanner(file, r.pos, sizeOf(s)), file, func(h *segment.Header, b *producers.Batch) error {
 		counts, err := r.pass(file, h)

@@ -62,7 +62,8 @@ func (l *Log) rollTo(base ids.Offset, cfg *Config, now int64) (*segment.Segment,
 	s.Active = true
 	l.segs = append(l.segs, s)
 	l.dir.fileCount++
-	l.journaled = false
+	// A truncation could make the sealed segment the last one again, after the cleaner has rewritten it.
+	l.journaled = l.journaled && l.replaceToken() != nil
 	l.forgetSyncedBytes()
 	l.drawJitter()
 	if n := len(l.segs); old == nil {

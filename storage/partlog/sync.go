@@ -94,9 +94,18 @@ func (l *Log) syncOnce(withNames bool) error {
 	if err == nil {
 		err = job.run()
 	}
-	for _, f := range job.files {
+	job.releaseFiles()
+	return l.finishSync(&job, withNames, err)
+}
+
+func (j *syncJob) releaseFiles() {
+	for _, f := range j.files {
 		f.Release()
 	}
+}
+
+// finishSync records the result of a job.
+func (l *Log) finishSync(job *syncJob, withNames bool, err error) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch {
@@ -109,7 +118,7 @@ func (l *Log) syncOnce(withNames bool) error {
 	case err != nil:
 		return l.fail("flush", err)
 	case l.truncations == job.generation:
-		l.endSync(&job, withNames)
+		l.endSync(job, withNames)
 	}
 	return nil
 }
@@ -124,8 +133,8 @@ func (l *Log) planSync(withNames bool) (syncJob, error) {
 	if err := l.usable(); err != nil || len(l.segs) == 0 {
 		return job, err
 	}
-	if withNames && l.token == 0 && l.config.Load().Sync {
-		l.createToken()
+	if withNames && l.config.Load().Sync {
+		l.ensureToken()
 	}
 	job.active, job.size = l.segs.active(), sizeOf(l.segs.active())
 	job.replacesToken = l.truncationUnsynced && l.journaled

@@ -49,9 +49,15 @@ func Inventory(names []vfs.Entry) (token Token, segments []ids.Offset) {
 	return token, segments
 }
 
-// createToken gives the folder a token, without a sync. A log without one, as on a full disk, syncs its own segment. Callers
-// hold wmu and mu.
-func (l *Log) createToken() {
+// ensureToken gives the folder a token, without a sync. It replaces one that an operator has removed because of its suffix.
+// A log without a token, as on a full disk, syncs its own segment. Callers hold wmu and mu.
+func (l *Log) ensureToken() {
+	if l.token != 0 {
+		if _, err := l.dir.FS.Stat(l.dir.Path + "/" + l.token.fileName()); !errors.Is(err, fs.ErrNotExist) {
+			return
+		}
+		l.token = 0
+	}
 	if l.env.Random == nil {
 		return
 	}
@@ -90,4 +96,10 @@ func KeepAside(fsys vfs.FS, stray string, from Place, batches []byte) error {
 		return err
 	}
 	return errors.Join(fsys.SyncDir(stray), fsys.SyncDir(filepath.Dir(stray)))
+}
+
+// IsTruncating reports whether a partition's folder shows that a crash has interrupted a truncation.
+func IsTruncating(fsys vfs.FS, folder string) bool {
+	_, err := fsys.Stat(folder + "/" + truncationMark)
+	return err == nil
 }

@@ -17,8 +17,8 @@ const (
 	RemoteStore     = "gregor-remote-store"     // the broker has used a remote store
 	RemoteCompared  = "gregor-remote-compared"  // the logs were compared with that store
 
-	Journal0 = "gregor-journal-0" // batches that their segments may lack after a crash; a clean stop removes both files
-	Journal1 = "gregor-journal-1"
+	JournalA = "gregor-journal.a" // batches that their segments may lack after a crash; a clean stop removes both files
+	JournalB = "gregor-journal.b"
 )
 
 // Files of a partition's folder.
@@ -59,7 +59,7 @@ const (
 
 // Names has all private files.
 var Names = [...][]string{
-	LogDirectory: {DeletedReplicas, LostRecords, RemoteSegments, RemoteStore, RemoteCompared, Journal0, Journal1},
+	LogDirectory: {DeletedReplicas, LostRecords, RemoteSegments, RemoteStore, RemoteCompared, JournalA, JournalB},
 	Partition:    {SegmentList, SegmentListV1, RecentBatches, TruncationMark, JournalTokenPrefix},
 	MetadataLog:  {HighWatermark, LastCommitted, RestrictionsEnforced},
 	Transient:    {Probe, MetadataProbe},

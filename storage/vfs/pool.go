@@ -42,6 +42,9 @@ func (p *Pool) Close() {
 // CanSyncAll reports whether SyncAll covers a file or directory.
 func (p *Pool) CanSyncAll(name string) bool { return p.volume != nil && p.volume.Contains(name) }
 
+// HasVolume reports whether CanSyncAll is true for any name.
+func (p *Pool) HasVolume() bool { return p.volume != nil }
+
 // SyncAll makes all files and names durable for which CanSyncAll is true. Concurrent callers share one sync.
 func (p *Pool) SyncAll() error { return p.awaitSync(p.begun.Load() + 1) }
 

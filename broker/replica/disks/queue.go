@@ -51,6 +51,13 @@ func (q *jobQueue) running() int {
 	return q.workers
 }
 
+// waiting returns the number of jobs that have not begun.
+func (q *jobQueue) waiting() int {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return len(q.jobs)
+}
+
 func (q *jobQueue) work() {
 	for job := q.next(); job != nil; job = q.next() {
 		job()

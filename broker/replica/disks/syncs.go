@@ -28,6 +28,9 @@ type syncQueue struct {
 	waiting       []SyncRequest
 	committing    bool
 	checkpointing bool
+
+	overflow []SyncRequest // see syncAlone
+	sharing  bool
 }
 
 // journaledRequest is a request whose tail is in the journal's frame.
@@ -59,8 +62,6 @@ func (d *Disk) QueueSyncs(requests ...SyncRequest) {
 		d.workers.Schedule(d.commit)
 	}
 }
-
-func (d *Disk) syncAlone(r SyncRequest) { d.QueueFlush(func() { r.Done(r.Log.FlushIfDue()) }) }
 
 // commit writes one frame. It starts the next commit before it answers the requests, so that the disk is never idle for them.
 func (d *Disk) commit() {
