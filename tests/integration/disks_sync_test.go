@@ -12,7 +12,7 @@ import (
 
 // Applications that write with acks=1 to a single node expect the record in the next end offset, as with Apache Kafka.
 func TestOffsetsIncludeRecordsThatWaitForTheLeadersDisk(t *testing.T) {
-	rig.Simulate(t, func(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
 		w := rig.NewWard(t, nil, nil)
 		w.Create("t", 1, "1", 1)
 		w.Put(1, "t", 0, 10)
