@@ -80,7 +80,8 @@ func (r *replay) segment(base ids.Offset) {
 	r.txns, err = segment.ParseAbortedTxns(r.txnName, b)
 	var bad *segment.CorruptError
 	if errors.As(err, &bad) {
-		r.mismatch(r.txnName, bad.Pos, "%s", bad.Reason)
+		mayBeTorn := r.isOpen && r.facts.known && !r.facts.closed // the next start rebuilds the entries of unflushed markers
+		r.report(Finding{Path: r.txnName, Pos: bad.Pos, Problem: bad.Reason, Repairable: mayBeTorn})
 	}
 }
 

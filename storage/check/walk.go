@@ -181,7 +181,8 @@ func (w *walk) batch(h *segment.Header, v batch.View, pos int64, odd bool) {
 func (w *walk) oddEpoch(r *segment.Reader, h *segment.Header, pos int64) bool {
 	said, strange := w.contradicts(h)
 	before := w.strange
-	if w.strange = strange; !strange || before || !w.flushed(h.Base) {
+	isDeleted := h.Last < w.partition.facts.start // the epochs of deleted records are not maintained
+	if w.strange = strange; !strange || before || isDeleted || !w.flushed(h.Base) {
 		return false
 	}
 	beside := w.next > w.base

@@ -163,3 +163,13 @@ func (s *simulation) flushEveryRecord() {
 		return true
 	})
 }
+
+// After the power cuts of these seeds, gregor check must accept the epochs of deleted records, and a torn transaction index.
+func TestCheckAcceptsWhatPowerCutsLeave(t *testing.T) {
+	t.Parallel()
+	for _, seed := range []uint64{2027, 2256, 2487} {
+		if _, err := Run(Config{Seed: seed, Flushed: true}); err != nil {
+			t.Error(err)
+		}
+	}
+}
