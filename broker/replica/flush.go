@@ -35,7 +35,8 @@ func (p *Partition) checkFlushLocked(log *partlog.Log) {
 // therefore syncs once for each request of its followers.
 func (p *Partition) startFlushLocked(log *partlog.Log) {
 	c := &p.core
-	if c.syncDue && c.role.leads && !p.flushing && (c.highWatermark >= c.durable || p.maybeAcknowledged > c.durable) {
+	isUseful := c.highWatermark >= c.durable || p.maybeAcknowledged > c.durable
+	if c.syncDue && c.role.leads && !p.flushing && isUseful {
 		p.flushing = true
 		p.queueSync(log)
 	}

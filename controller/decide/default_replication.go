@@ -60,7 +60,8 @@ func (e *Env) isMinISRChosen() bool {
 	e.Image.Cluster.EachBroker(func(b *image.Broker) bool {
 		inFile, known := b.StaticSetting(extensions.MinISRSetting)
 		_, isDynamic := e.Image.Configs.Of(image.Resource{Type: image.BrokerResource, Name: strconv.Itoa(int(b.ID))})[minISRKey]
-		isChosen = isChosen || isDynamic || counts(inFile) || !known && !isStored
+		mayBeInFile := counts(inFile) || !known && !isStored
+		isChosen = isChosen || isDynamic || mayBeInFile
 		return !isChosen
 	})
 	return isChosen

@@ -20,8 +20,8 @@
 //  1. An entry says: the segment has these bytes at this position. Segments only grow, so an entry stays true, and
 //     Replay may apply it twice, or long after its checkpoint.
 //  2. An entry applies only while its log's folder has the entry's token, which is the name of an empty file. A
-//     truncation and a roll replace the token. A new folder of the same name gets another one. Apache Kafka and earlier releases
-//     remove the file when they open the log.
+//     truncation and a roll replace the token. A new folder of the same name gets another one. Apache Kafka and
+//     earlier releases remove the file when they open the log.
 //  3. An entry applies only to the last segment of its log. Retention and compaction change only earlier ones.
 //  4. Before entries cease to apply, their bytes are durable in the segment: it is synced before the next segment is
 //     created, before the token is replaced, and before the folder is renamed.

@@ -40,7 +40,7 @@ type Journal struct {
 	frame []byte // begins at a page, for vfs.Direct; empty if it has no entry
 	added []*partlog.Log
 
-	handles [2]vfs.File // nil until the first write; used by whoever `files` lets write the file
+	handles [2]vfs.File // nil until the first write; only the goroutine that has set files.writing uses a handle
 
 	mu     sync.Mutex // never held during I/O
 	files  files

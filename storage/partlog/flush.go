@@ -51,9 +51,7 @@ func (l *Log) flushOnce(target ids.Offset) (bool, error) {
 
 // endFlush records the result of a flush. The argument err is the error of its writes and syncs.
 func (l *Log) endFlush(job *flushJob, err error) error {
-	for _, f := range job.files {
-		f.Release()
-	}
+	job.releaseFiles()
 	if err == nil {
 		if failed := l.awaitOtherSyncs(); failed != nil {
 			return failed
@@ -117,6 +115,12 @@ type flushJob struct {
 	after      *detached // the flush waits until these segments are renamed; may be nil
 	names      bool      // the directory must be synced
 	indexesCut bool      // `others` has the indexes that a truncation has cut
+}
+
+func (j *flushJob) releaseFiles() {
+	for _, f := range j.files {
+		f.Release()
+	}
 }
 
 // planFlush collects what must be synced. It returns nil if nothing must be synced.

@@ -317,7 +317,8 @@ func (o *opening) sortNames(names []vfs.Entry) (logs []ids.Offset, err error) {
 		base, suffix, ok := splitName(e.Name)
 		orphan := ok && suffix != segment.LogSuffix && suffix != segment.SnapshotSuffix && !have[segment.FileName(base, segment.LogSuffix)]
 		isCurrentV1 := e.Name == privatefile.SegmentListV1 && !hasName(names, SegmentListFile)
-		isOwn := e.Name == SegmentListFile || isCurrentV1 || e.Name == truncationMark || l.token != 0 && parseToken(e.Name) == l.token
+		isToken := l.token != 0 && parseToken(e.Name) == l.token
+		isOwn := e.Name == SegmentListFile || isCurrentV1 || e.Name == truncationMark || isToken
 		if orphan || strings.HasSuffix(e.Name, segment.DeletedSuffix) && !isOwn {
 			why := deletion.Marked
 			if orphan {

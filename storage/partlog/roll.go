@@ -62,8 +62,11 @@ func (l *Log) rollTo(base ids.Offset, cfg *Config, now int64) (*segment.Segment,
 	s.Active = true
 	l.segs = append(l.segs, s)
 	l.dir.fileCount++
-	// A truncation could make the sealed segment the last one again, after the cleaner has rewritten it.
-	l.journaled = l.journaled && l.replaceToken() != nil
+	// The journal's entries must not apply to the sealed segment: the cleaner may rewrite it, and a truncation may make it
+	// the last one again. If the token cannot be replaced now, the next roll or truncation replaces it.
+	if l.journaled && l.replaceToken() == nil {
+		l.journaled = false
+	}
 	l.forgetSyncedBytes()
 	l.drawJitter()
 	if n := len(l.segs); old == nil {

@@ -98,22 +98,17 @@ func (l *Log) syncOnce(withNames bool) error {
 	return l.finishSync(&job, withNames, err)
 }
 
-func (j *syncJob) releaseFiles() {
-	for _, f := range j.files {
-		f.Release()
-	}
-}
-
 // finishSync records the result of a job.
 func (l *Log) finishSync(job *syncJob, withNames bool, err error) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	isTemporary := errors.Is(err, ErrMissing) || vfs.Unavailable(err)
 	switch {
 	case l.closed: // its directory may be gone, which is no failure of the disk
 		return l.errf("flush", ErrClosed)
 	case errors.Is(err, fs.ErrNotExist) && l.dir.Path != job.dir:
 		return errRenamed
-	case errors.Is(err, ErrMissing) && l.failed == nil, vfs.Unavailable(err) && l.failed == nil:
+	case isTemporary && l.failed == nil:
 		return l.failUnlessTemporary("flush", err)
 	case err != nil:
 		return l.fail("flush", err)

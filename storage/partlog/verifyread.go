@@ -141,7 +141,8 @@ func (r *reading) verify(from, end int64) error {
 // before pos.
 func earlier(withNeighbours, alone error, pos, end int64) error {
 	c, a := new(segment.CorruptError), new(segment.CorruptError)
-	if !errors.As(withNeighbours, &c) || c.Pos < pos || c.Pos >= end || errors.As(alone, &a) && a.Pos < c.Pos {
+	isInRange := errors.As(withNeighbours, &c) && pos <= c.Pos && c.Pos < end
+	if !isInRange || errors.As(alone, &a) && a.Pos < c.Pos {
 		return alone
 	}
 	return withNeighbours

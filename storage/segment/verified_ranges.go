@@ -2,8 +2,8 @@ package segment
 
 import "slices"
 
-// A disk may return bytes that differ from the written bytes, and no system tells whether a cached page was evicted and
-// read again. Any program, and the kernel's read-ahead, can cause that read. So a write or a verification counts only for
+// A disk may return bytes that differ from the written bytes, and the operating system does not report that it has read
+// a page again. Any program, and the kernel's read-ahead, can cause that read. So a write or a verification counts only for
 // a short time, and only for a reader that finds the pages in the cache (vfs.File.IsResident).
 
 const (

@@ -50,6 +50,23 @@ func (g *syncGate) end(err error) {
 	synctest.Wait()
 }
 
+// holdAfter gives a fetcher a response while the gate holds the syncs. The channel gets the fetcher's next request.
+func (g *syncGate) holdAfter(t *testing.T, f *fetcher, resp *kmsg.FetchResponse) <-chan *kmsg.FetchRequest {
+	t.Helper()
+	f.nextRequest(0)
+	g.held.Store(true)
+	if err := f.handle(resp); err != nil {
+		t.Fatal(err)
+	}
+	next := make(chan *kmsg.FetchRequest, 1)
+	go func() {
+		req, _ := f.nextRequest(0)
+		next <- req
+	}()
+	synctest.Wait()
+	return next
+}
+
 // gatedTopic returns a broker behind a syncGate, which follows the topic t.
 func gatedTopic(t *testing.T, partitions int) (*world, *syncGate) {
 	g := &syncGate{FS: vfs.NewMem(), results: make(chan error)}
@@ -75,17 +92,7 @@ func TestFollowerFlushesPartitionsTogether(t *testing.T) {
 				resp.Topics[0].Partitions = append(resp.Topics[0].Partitions, one)
 				return true
 			})
-			f.nextRequest(0)
-			g.held.Store(true)
-			if err := f.handle(resp); err != nil {
-				t.Fatal(err)
-			}
-			next := make(chan *kmsg.FetchRequest, 1)
-			go func() {
-				req, _ := f.nextRequest(0)
-				next <- req
-			}()
-			synctest.Wait()
+			next := g.holdAfter(t, f, resp)
 			for left := int32(partitions); left > 0; left-- {
 				if g.waiting.Load() != left || len(next) > 0 {
 					t.Fatalf("%d of %d syncs are under way, and %d requests were sent", g.waiting.Load(), left, len(next))
@@ -177,17 +184,7 @@ func TestFollowerSyncsOnceItHasCaughtUp(t *testing.T) {
 				f.add(p, 0)
 				return true
 			})
-			f.nextRequest(0)
-			g.held.Store(true)
-			if err := f.handle(resp); err != nil {
-				t.Fatal(err)
-			}
-			next := make(chan *kmsg.FetchRequest, 1)
-			go func() {
-				req, _ := f.nextRequest(0)
-				next <- req
-			}()
-			synctest.Wait()
+			next := g.holdAfter(t, f, resp)
 			if g.waiting.Load() != syncs || len(next) != int(1-syncs) {
 				t.Errorf("high watermark %d: %d syncs, %d requests", highWatermark, g.waiting.Load(), len(next))
 			}
