@@ -214,7 +214,17 @@ func (c *change) updateLastKnownELR(r *records.PartitionChangeRecord) {
 		r.LastKnownELR = []ids.NodeID{c.p.Leader}
 	case r.Leader >= 0 && len(c.p.LastKnownELR) > 0:
 		r.LastKnownELR = []ids.NodeID{}
+	case c.forgetsLastLeader(r):
+		r.LastKnownELR = c.p.ISR
 	}
+}
+
+// forgetsLastLeader reports whether a record empties an ISR that is the only trace of the last leader. That is the case if
+// the partition has lost its leader before eligible leader replicas were enabled.
+func (c *change) forgetsLastLeader(r *records.PartitionChangeRecord) bool {
+	staysLeaderless := !c.p.HasLeader() && r.Leader == noLeaderChange
+	emptiesISR := len(c.p.ISR) == 1 && r.ISR != nil && len(r.ISR) == 0
+	return staysLeaderless && emptiesISR && len(c.p.LastKnownELR) == 0
 }
 
 func (c *change) isEmpty(r *records.PartitionChangeRecord) bool {
