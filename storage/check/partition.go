@@ -164,6 +164,9 @@ func (p *partition) topicID() {
 		p.find(name, 0, "%v", err)
 		return
 	}
+	if p.facts.stray { // it may belong to an earlier topic of the same name
+		return
+	}
 	at := topicAt{p.tp.Topic, id, name}
 	if was, ok := p.topics[p.tp.Topic]; ok && was.id != id {
 		p.find(name, int64(strings.Index(string(b), "topic_id")), "topic_id is %s, that in %s is %s", id, was.path, was.id)

@@ -168,6 +168,9 @@ func (r *replay) aborted(h *segment.Header, pos int64, done producers.CompletedT
 	got, at := r.txns[0], r.txnAt
 	r.drop()
 	want := segment.AbortedTxn{ProducerID: done.ProducerID, First: done.First, Last: done.Last, LastStable: done.LastStable}
+	if max(got.First, want.First) <= r.facts.start { // the entry need not cover deleted records
+		want.First = got.First
+	}
 	switch {
 	case strict && !ended:
 		r.mismatch(r.txnName, at, "producer %d has no transaction open that offset %d could abort", h.ProducerID, h.Base)

@@ -69,6 +69,9 @@ func ParseAbortedTxns(name string, b []byte) ([]AbortedTxn, error) {
 		if v := binary.BigEndian.Uint16(e); v != 0 || a.First > a.Last || a.First < 0 || len(out) > 0 && a.Last <= out[len(out)-1].Last {
 			return out, &CorruptError{name, int64(pos), fmt.Sprintf("invalid entry: version %d %+v", v, a)}
 		}
+		if a == (AbortedTxn{}) { // a power cut has kept the file's size, but not its content
+			return out, &CorruptError{name, int64(pos), "an entry of zeros"}
+		}
 		out = append(out, a)
 	}
 	return out, nil

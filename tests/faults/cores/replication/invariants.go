@@ -446,7 +446,11 @@ func (c *checker) equalReplicas() {
 				fail("broker %d, %v: %v", n.id, tp, err)
 			}
 			id := partitionID{c.s.controller.latest().Topics.ByName(tp.Topic).ID, tp.Partition}
-			got = append(c.remoteBatches(n, id, log.EpochHistory(), max(log.StartOffset(), h.start), log.LocalStartOffset()), got...)
+			from := max(log.StartOffset(), h.start)
+			if history := log.EpochHistory(); len(history) > 0 { // deleted records may have returned without their epochs
+				from = max(from, min(history[0].Start, h.deletable))
+			}
+			got = append(c.remoteBatches(n, id, log.EpochHistory(), from, log.LocalStartOffset()), got...)
 			got = slices.DeleteFunc(got, batchRef.replacesDeleted)
 			if log.EndOffset() < h.end() || !slices.Equal(got, h.committed[len(h.committed)-len(got):]) {
 				fail("broker %d is in the isr of %v and lacks committed batches: its log ends at %d of %d", n.id, tp, log.EndOffset(), h.end())

@@ -164,12 +164,22 @@ func (s *simulation) flushEveryRecord() {
 	})
 }
 
-// After the power cuts of these seeds, gregor check must accept the epochs of deleted records, and a torn transaction index.
+// After the power cuts of these seeds, gregor check must accept the epochs and transactions of deleted records, a torn
+// transaction index, and a stray of an earlier topic.
 func TestCheckAcceptsWhatPowerCutsLeave(t *testing.T) {
 	t.Parallel()
-	for _, seed := range []uint64{2027, 2256, 2487} {
+	for _, seed := range []uint64{2027, 2256, 2487, 4179, 5393, 7049, 10428} {
 		if _, err := Run(Config{Seed: seed, Flushed: true}); err != nil {
 			t.Error(err)
 		}
+	}
+}
+
+// In this seed, eligible leader replicas are enabled while a partition has no leader. Without its last leader, the recovery
+// would elect a log whose last epoch was never committed.
+func TestLastLeaderOutlastsTheUpgradeToEligibleReplicas(t *testing.T) {
+	t.Parallel()
+	if _, err := Run(Config{Seed: 5139, Flushed: true}); err != nil {
+		t.Error(err)
 	}
 }
