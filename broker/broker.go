@@ -74,8 +74,6 @@ type Options struct {
 	Now  func() time.Time
 	// ExpiryTime returns the time, in ms since 1970, by which data may be deleted. It is earlier than Now while the clocks are in doubt.
 	ExpiryTime func() int64
-	// DefaultRetention is replica.Options.DefaultRetention. It is nil outside of tests.
-	DefaultRetention <-chan struct{}
 	// Store replaces the remote store that the configuration names. It may be nil.
 	Store objects.Store
 
@@ -115,6 +113,7 @@ type Broker struct {
 	txns          *coord.Transactions
 	shares        *coord.ShareStates
 	claims        *coord.Claims
+	queueStarts   *coord.QueueStarts
 	readers       *sharegroup.Service // share groups that read from this broker
 	sessions      *fetchsession.Cache
 	tableLimits   atomic.Pointer[fair.Limits]
@@ -136,7 +135,7 @@ func New(o Options) (*Broker, error) {
 	b.applied.Store(b.Image())
 	newFetchers := func(h replica.Host) replica.Fetchers { return follower.New(h, o.Fetchers) }
 	b.replicas = replica.New(replica.Options{Node: o.ID, FS: o.FS, Logs: o.Logs, Clock: b.nowMs, Monotonic: monotonicMs,
-		Broker: b.config.Now(), DefaultRetention: o.DefaultRetention, NewFetchers: newFetchers,
+		Broker: b.config.Now(), NewFetchers: newFetchers,
 		Controller: o.Links.Reports, BrokerEpoch: b.epoch, DialBroker: b.dialBroker, Requests: o.Requests, Logger: o.Logger.Named(ReplicasLogger)})
 	if err := b.openRemoteStorage(); err != nil {
 		return nil, err
@@ -184,6 +183,7 @@ func (b *Broker) newCoordinators(topics *forward.TopicCreator, producerIDs *forw
 	self := coord.Broker{Node: b.o.ID, Replicas: b.replicas, Image: b.Image, Config: b.config.Now, Now: b.o.Now, ExpiryTime: b.o.ExpiryTime, Tables: b.o.Tables}
 	b.shares = coord.NewShareStates(coord.ShareOptions{Broker: self, Dial: b.dialCoordinator("share"),
 		CreateTopic: func() { topics.Create([]string{ids.ShareStateTopic}, nil) }, Logger: log.Named(SharesLogger)})
+	b.queueStarts = coord.NewQueueStarts(self, b.shares)
 	b.claims = coord.NewClaims(self, b.dialCoordinator("claims"))
 	b.groups = coord.NewGroups(coord.GroupOptions{Broker: self, States: b.shares.Persister, Claims: b.claims.Send,
 		Dial: b.dialCoordinator("groups"), Logger: log.Named(GroupsLogger)})
@@ -214,7 +214,7 @@ func (b *Broker) newHandler(topics *forward.TopicCreator, producerIDs *forward.P
 			Impaired: b.replicas.Impairments.Findings, HasLease: b.replicas.HasLease, FormerMirrorSource: b.replicas.FormerMirrorSource},
 		Config: b.config, CheckConfig: o.CheckConfig, Forward: o.Links.Requests, ForwardElections: o.Links.Elections,
 		Topics: topics, InternalTopics: forward.NewInternalTopics(o.Links.Topics, o.Logger.Named(GroupsLogger)),
-		Groups: b.groups, ShareStates: b.shares, Quotas: b.quotas, Telemetry: b.telemetry,
+		Groups: b.groups, ShareStates: b.shares, QueueStarts: b.queueStarts.Local, Quotas: b.quotas, Telemetry: b.telemetry,
 		ShareGroups: b.readers, Claims: b.claims.Receive, Loggers: o.Loggers, Authorizer: o.Authorizer, Auditor: o.Auditor,
 	})
 }

@@ -70,6 +70,7 @@ func (b *Broker) Join(ctx context.Context, caughtUp func() []image.Endpoint) err
 	if err := b.await(ctx, b.lifecycle.CaughtUp()); err != nil {
 		return err
 	}
+	b.queueStarts.Start()
 	b.replicas.MarkStrays()
 	if b.tier != nil {
 		b.tier.Start()

@@ -29,9 +29,8 @@ func (b *Broker) openRemoteStorage() (err error) {
 	log.Info("Tiered storage is on", zap.Stringer("store", b.storage))
 	topics := forward.NewTopicCreator(b.o.Links.Topics, func(string) configs.TopicSpec { return b.remoteMetadataSpec() },
 		func() int { return b.Image().Cluster.Brokers() }, log)
-	logConfig := func() *configs.Values { return b.replicas.LogConfig(b.config.Now()) }
 	b.tier = tier.New(tier.Options{Node: b.o.ID, ClusterID: b.o.ClusterID, Storage: b.storage, Replicas: b.replicas,
-		Image: b.Image, Applied: b.Applied, Config: logConfig, Controller: b.o.Links.Reports, Dial: b.dialCoordinator("tier"),
+		Image: b.Image, Applied: b.Applied, Config: b.config.Now, Controller: b.o.Links.Reports, Dial: b.dialCoordinator("tier"),
 		FS: b.o.FS, Dirs: b.onlineDirs, Now: b.o.Now, ExpiryTime: b.o.ExpiryTime, Logger: log,
 		CreateTopic: func(needed bool) {
 			if needed || unfenced(b.Image()) >= int(forward.SpecOf(b.config.Now(), ids.RemoteMetadataTopic).ReplicationFactor) {

@@ -132,7 +132,6 @@ func StartCluster(ctx context.Context, o ClusterOptions) (*Cluster, error) {
 	}
 	inner := cluster.Options{Nodes: o.Nodes, Controllers: o.Controllers, Properties: o.Properties, NodeProperties: o.NodeProperties, TLS: o.TLS, SchemaRegistry: o.SchemaRegistry,
 		LogDirs: o.LogDirs, InMemory: o.InMemory, InMemoryNetwork: o.InMemoryNetwork, Dir: o.Dir, Listen: o.Listen, Log: inprocess.SlogOutput(o.Logger), Version: inprocess.Version()}
-	inner.KeepsOldRecords = o.Dir == "" // a kept folder must not grow indefinitely
 	for _, t := range o.Topics {
 		inner.Topics = append(inner.Topics, cluster.Topic(t))
 	}

@@ -208,7 +208,7 @@ func (n *Node) assembleBroker(incarnation ids.UUID) (err error) {
 	n.broker, err = broker.New(broker.Options{
 		ID: n.cfg.ID, ClusterID: n.folders.meta.ClusterID, Incarnation: incarnation, Endpoints: endpoints(n.cfg.Advertised),
 		Config: n.cfg.Values, ExpandPasswords: n.expandPasswords, CheckConfig: n.checkSecurity,
-		SessionBytes: n.cfg.SessionBytes, Fetchers: n.cfg.Fetchers, Calls: calls, DefaultRetention: n.o.DefaultRetention,
+		SessionBytes: n.cfg.SessionBytes, Fetchers: n.cfg.Fetchers, Calls: calls,
 		Tables: n.tables, TableLimits: n.cfg.TableLimits,
 		FS: n.o.FS, Logs: n.folders.logs, Now: n.clock.Now, ExpiryTime: n.clock.ExpiryTime, Store: n.o.Store,
 		Links: n.links, InterBroker: n.cfg.InterBroker, Security: n.security[n.cfg.InterBroker], Connect: n.o.Dial,

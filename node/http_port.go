@@ -106,7 +106,7 @@ func (n *Node) sources() []monitor.Source {
 	if b := n.broker; b != nil {
 		of := b.MetricSources()
 		list = append(list, monitor.ClientMetrics(of.Telemetry.Each), monitor.LostClientMetrics(of.ClientMetrics),
-			monitor.Transactions(of.Transactions.WaitingMarkers), monitor.Background(of.Replicas.Background),
+			monitor.Transactions(of.Transactions.WaitingMarkers), monitor.Background(of.Replicas.Background), monitor.HeldRecords(of.Replicas.Held.List),
 			monitor.LogDirs(of.Replicas.Disks().OnlineDirs), monitor.KernelTLS(n.listeners.server.Counters().KernelTLS.Load), monitor.Registry(b.Schemas().Stats))
 		maxGroups := int(n.cfg.Values.Int(prop.GregorMetricsGroupsMax))
 		partitions := func() int { return b.Image().Topics.PartitionCount() }

@@ -71,8 +71,6 @@ type Options struct {
 	Now func() time.Time
 	// Monotonic is the clock on which the node continues the time of the cluster; nil = that of the system.
 	Monotonic func() time.Time
-	// DefaultRetention is broker.Options.DefaultRetention.
-	DefaultRetention <-chan struct{}
 	// Reserve binds an address of the node; nil = conn.ReservePort.
 	Reserve func(address string, oneFamily bool) (conn.Port, error)
 	// Dial connects to another node; nil = conn.TCP.

@@ -64,12 +64,27 @@ func (h *reporter) getReport(in nodeCall[extensions.ReportRequest]) {
 		} else {
 			out.Reports = []extensions.NodeReport{h.report(h.n.killed, in.Asked)}
 			out.Reports[0].HidesTopics = !h.ofController && h.hidesTopics(client)
+			out.Reports[0].Held = h.heldRecords(client)
 		}
 		in.Answer(out)
 	}()
 }
 
 func (h *reporter) links() linkTester { return linkTester{h.n.cfg, h.n.controller, h.n.dialer} }
+
+// heldRecords leaves out the topics and queues that the client may not describe.
+func (h *reporter) heldRecords(client *authz.Client) []extensions.HeldRecords {
+	n := h.n
+	if n.broker == nil {
+		return nil
+	}
+	isHidden := func(kind kmsg.ACLResourceType, name string) bool {
+		return n.authorizer != nil && name != "" && !n.authorizer.Rules().Allows(client, kmsg.ACLOperationDescribe, kind, name)
+	}
+	return slices.DeleteFunc(n.broker.MetricSources().Replicas.Held.List(), func(r extensions.HeldRecords) bool {
+		return isHidden(kmsg.ACLResourceTypeTopic, r.Topic) || isHidden(kmsg.ACLResourceTypeGroup, r.Group)
+	})
+}
 
 func (h *reporter) hidesTopics(client *authz.Client) (hides bool) {
 	n := h.n

@@ -14,6 +14,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/apikey"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/conn/refusal"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/frame"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/protocol/msgspec/wire"
@@ -320,6 +321,11 @@ func (e *fetchEncoder) partitionTags(i int) {
 		e.dst = wire.AppendTag(e.dst, 1, func(b []byte) []byte {
 			b = wire.AppendInt32(b, int32(l.Leader))
 			return append(wire.AppendInt32(b, int32(l.Epoch)), 0)
+		})
+	case r.res.Arrival != 0:
+		e.dst = append(e.dst, 1)
+		e.dst = wire.AppendTag(e.dst, extensions.ArrivalTag.Number(), func(b []byte) []byte {
+			return wire.AppendInt64(b, r.res.Arrival)
 		})
 	default:
 		e.dst = append(e.dst, 0)

@@ -23,6 +23,9 @@ func serveShareCalls(p *Parts) {
 	Serve(p.Calls, extensions.ReportWorkers, func(in Incoming[extensions.WorkersReport, []string]) {
 		p.Groups.ShareWorkers(in.Asked.Workers, in.Answer)
 	})
+	Serve(p.Calls, extensions.ListQueueStarts, func(in Incoming[extensions.None, extensions.QueueStarts]) {
+		in.Answer(p.QueueStarts())
+	})
 	type reminder = Incoming[extensions.WaitingLetters, extensions.None]
 	ServeWith(p.Calls, extensions.ResumeLetters, CallHandler[extensions.WaitingLetters, extensions.None]{
 		Handle: func(in reminder) {

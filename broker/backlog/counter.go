@@ -53,6 +53,7 @@ type Query struct {
 	Schedule      window.Schedule
 	NowMs         int64 // for the Schedule
 	RetentionMs   int64 `json:",omitempty"` // of the topic, for the Schedule; 0 or less for no limit
+	IsHeld        bool  `json:",omitempty"` // for the Outlook
 	// Outlook is always set. Only the last release reads it, and would otherwise leave out Result.Outlook.
 	Outlook bool `json:",omitempty"`
 }
@@ -143,6 +144,7 @@ func (c *Counter) countOne(q *Query, steps int) Result {
 	records, next := count(x.spans, unfinished, s.scan)
 	correction, outlook := x.future.examine(q, ranges, unfinished)
 	outlook.First = min(outlook.First, firstRecord(next, unfinished, end))
+	outlook.IsHeld = q.IsHeld
 	result := Result{Records: max(0, records+correction), Outlook: &outlook}
 	x.spans, x.usedAt = next, time.Now()
 	c.mu.Lock()

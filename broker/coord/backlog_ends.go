@@ -51,7 +51,8 @@ func (l *logEnds) lookUp(ctx context.Context, backlogs []deliverystate.Backlog) 
 		own := groups.own(b.Group)
 		query := backlog.Query{Backlog: b, ReadCommitted: own[prop.ShareIsolationLevel.Name()] == "read_committed",
 			Schedule: scheduleOf(own), NowMs: l.Now().UnixMilli(), Outlook: true}
-		if query.Schedule.On() {
+		query.IsHeld = isQueue(own) && l.Config().IsRetentionDefault(img.Configs.Topic(t.Name))
+		if query.Schedule.On() && !query.IsHeld {
 			query.RetentionMs = l.retentionMs(img, t.Name)
 		}
 		q.queries = append(q.queries, query)

@@ -182,7 +182,9 @@ type ReadResult struct {
 	HighWatermark ids.Offset
 	LastStable    ids.Offset
 	LogStart      ids.Offset
-	Aborted       []partlog.AbortedTxn // only set for Committed; in the order of the markers, as in Kafka
+	// Arrival is partlog.Log.ArrivalAt for the slice if a follower reads committed records, and otherwise 0.
+	Arrival int64
+	Aborted []partlog.AbortedTxn // only set for Committed; in the order of the markers, as in Kafka
 	// Diverging is set (Epoch ≠ NoEpoch) if the reader's log is not a prefix of the
 	// leader's (KIP-595). The reader must truncate its log to this offset. Nothing was
 	// read.

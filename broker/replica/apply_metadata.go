@@ -85,14 +85,7 @@ func (m *Manager) SetBroker(v *configs.Values) {
 	close(*m.broker.changed.Swap(new(make(chan struct{}))))
 	m.quotas.configure(v)
 	m.opts.Logs.SetProducerExpiration(int64(v.Int(prop.ProducerIDExpirationMs)))
-	m.updateTopicDefaults()
-}
-
-// updateTopicDefaults resolves the defaults of topics again, and passes them to all open logs.
-func (m *Manager) updateTopicDefaults() {
-	m.resolving.Lock()
-	m.defaults.Store(newTopicDefaults(m.LogConfig(m.broker.Load())))
-	m.resolving.Unlock()
+	m.defaults.Store(newTopicDefaults(v))
 	m.mu.RLock()
 	names := make([]string, 0, len(m.byName))
 	for name := range m.byName {
@@ -332,10 +325,8 @@ func (m *Manager) updateTopicConfig(name string) {
 	if t == nil {
 		return
 	}
-	m.resolving.Lock()
 	c := m.topicConfig(name)
 	was := t.config.Swap(c)
-	m.resolving.Unlock()
 	var steps []disks.Step
 	for _, p := range parts {
 		if p == nil {

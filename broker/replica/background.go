@@ -18,9 +18,6 @@ import (
 func (m *Manager) Start() {
 	m.workers.Go(m.maintainLogs)
 	m.workers.Go(m.openUnopenedLogs)
-	if m.opts.DefaultRetention != nil {
-		m.workers.Go(m.awaitDefaultRetention)
-	}
 	m.workers.Go(m.newScrubber().Run)
 	if maintenance.CleanerEnabled(m.broker.Load()) {
 		c := m.newCleaner()
@@ -100,6 +97,7 @@ func (m *Manager) watchFollowers() {
 func (m *Manager) tick() time.Duration {
 	now := m.opts.Clock()
 	m.Deleted.review()
+	m.Held.forgetRetired()
 	next := m.opts.Logs.Tick(now, m.Committed)
 	m.opts.Logs.Retired.MeasureStrays(now)
 	return min(max(time.Duration(next-now)*time.Millisecond, 100*time.Millisecond), time.Minute)

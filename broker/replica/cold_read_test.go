@@ -33,7 +33,7 @@ func TestRecordsThatStayColdAreReadAfterOneLoad(t *testing.T) {
 	w.open()
 	w.create("t", 1, 1, 2, 1)
 	p := mustGet(t, w.m)
-	if _, err := (&Following{Partition: p}).Replicate(batchAt(0), 1, 0); err != nil {
+	if _, err := (&Following{Partition: p}).Replicate(batchAt(0), 1, 0, 0); err != nil {
 		t.Fatal(err)
 	}
 	o := ReadOptions{MaxBytes: 1000, AnyReplica: true, LastFetchedEpoch: ids.NoEpoch, SkipCold: true}

@@ -38,6 +38,7 @@ func TestMaxCompactionLag(t *testing.T) {
 	fill()
 	round("the dirty ratio is below 0.99", now+1000, false)
 	w.alter("t", "max.compaction.lag.ms", "1000")
+	round("the search for tombstones", now+1000, true)
 	round("as old as the limit", now+1000, false)
 	round("1 ms older", now+1001, true)
 	round("the log is clean", now+1001, false)

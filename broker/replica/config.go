@@ -17,6 +17,8 @@ type TopicConfig struct {
 	MinISR  int          // min.insync.replicas
 	Unclean bool         // unclean.leader.election.enable
 	Schemas *SchemaRules // nil without validation
+	// TakesLetters is errors.deadletterqueue.group.enable.
+	TakesLetters bool
 	// LeaderThrottled and FollowerThrottled are {leader,follower}.replication.throttled.replicas.
 	LeaderThrottled, FollowerThrottled throttledReplicas
 }
@@ -24,20 +26,28 @@ type TopicConfig struct {
 // topicDefaults are the broker's defaults for topics. All topics without a configuration of
 // their own share one TopicConfig.
 type topicDefaults struct {
+	broker *configs.Values
 	values *configs.Values
 	shared *TopicConfig
 }
 
 func newTopicDefaults(broker *configs.Values) *topicDefaults {
-	v := configs.ResolveDefaults(configs.Topic, broker)
-	return &topicDefaults{v, typedConfig(v)}
+	d := &topicDefaults{broker: broker, values: configs.ResolveDefaults(configs.Topic, broker)}
+	d.shared = d.resolve(nil)
+	return d
 }
 
 func (d *topicDefaults) config(overrides map[string]string) *TopicConfig {
 	if len(overrides) == 0 {
 		return d.shared
 	}
-	return typedConfig(d.values.Overlay(overrides))
+	return d.resolve(overrides)
+}
+
+func (d *topicDefaults) resolve(overrides map[string]string) *TopicConfig {
+	c := typedConfig(d.values.Overlay(overrides))
+	c.Log.IsRetentionDefault = d.broker.IsRetentionDefault(overrides)
+	return c
 }
 
 // topicConfig resolves the configuration of a topic.
@@ -85,6 +95,7 @@ func typedConfig(v *configs.Values) *TopicConfig {
 	}
 	c.Recompress, c.Codec, c.CompressionLevel = compression(v)
 	return &TopicConfig{Log: c, MinISR: int(v.Int(prop.MinInsyncReplicas)), Unclean: v.Bool(prop.UncleanLeaderElectionEnable), Schemas: schemaRules(v),
+		TakesLetters:    v.Bool(prop.ErrorsDeadletterqueueGroupEnable),
 		LeaderThrottled: v.List(prop.LeaderReplicationThrottledReplicas), FollowerThrottled: v.List(prop.FollowerReplicationThrottledReplicas)}
 }
 

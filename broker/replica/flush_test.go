@@ -173,7 +173,7 @@ func TestNewLeaderFlushesWhatItHasCopied(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, g := flushedTopic(t, 1, 2, 1)
 		p := mustGet(t, w.m)
-		if _, err := (&Following{Partition: p, Epoch: 0}).Replicate(batchAt(0), 0, 0); err != nil {
+		if _, err := (&Following{Partition: p, Epoch: 0}).Replicate(batchAt(0), 0, 0, 0); err != nil {
 			t.Fatal(err)
 		}
 		g.held.Store(true)

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -92,8 +93,8 @@ func (f *Following) BeginFollowing() (FetchPoint, error) {
 }
 
 // Replicate appends the records of a fetch response and applies the leader's high watermark
-// and log start offset.
-func (f *Following) Replicate(records []byte, highWatermark, logStart ids.Offset) (FetchPoint, error) {
+// and log start offset. arrival is the leader's ReadResult.Arrival, or 0.
+func (f *Following) Replicate(records []byte, highWatermark, logStart ids.Offset, arrival int64) (FetchPoint, error) {
 	p := f.Partition
 	return f.withLog(func(log *partlog.Log) (g progress, err error) {
 		var info partlog.AppendInfo
@@ -115,6 +116,9 @@ func (f *Following) Replicate(records []byte, highWatermark, logStart ids.Offset
 				return g, err
 			}
 			info.FirstUnstableChanged = true // go on, because only the leader's log start offset can free the disk
+		}
+		if err == nil && info.Bytes > 0 && info.FirstOffset < highWatermark {
+			log.SetArrival(info.FirstOffset, cmp.Or(arrival, info.MaxTimestamp)) // Apache Kafka goes by timestamps
 		}
 		if info.Bytes > 0 && log.EndOffset() < highWatermark { // the replica catches up, for example during a move
 			log.AppendedOld(info.Bytes)

@@ -49,7 +49,7 @@ func TestReplicaThatCatchesUpStartsWriteback(t *testing.T) {
 		}
 		v.SetBaseOffset(offset)
 		v.SetLeaderEpoch(0)
-		if _, err := (&Following{Partition: mustGet(t, w.m), Epoch: 0}).Replicate(v, highWatermark, 0); err != nil {
+		if _, err := (&Following{Partition: mustGet(t, w.m), Epoch: 0}).Replicate(v, highWatermark, 0, 0); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -277,7 +277,10 @@ func (v *mover) copy(source, dst *partlog.Log, most int) (n int, reached bool, e
 	case err != nil || len(b) == 0:
 		return 0, dst.EndOffset() >= end, err
 	}
-	_, err = dst.AppendAsFollower(b, math.MaxInt32)
+	info, err := dst.AppendAsFollower(b, math.MaxInt32)
+	if err == nil {
+		dst.SetArrival(info.FirstOffset, source.ArrivalAt(info.LastOffset))
+	}
 	return len(b), dst.EndOffset() >= end, err
 }
 

@@ -499,7 +499,7 @@ func TestMoveWhileTheLogIsReplaced(t *testing.T) {
 		p := mustGet(t, w.m)
 		replicate := func(offset ids.Offset, epoch ids.LeaderEpoch, n int) {
 			t.Helper()
-			if _, err := (&Following{Partition: p, Epoch: p.Leader().Epoch}).Replicate(numberedAt(offset, epoch, n), 0, 0); err != nil {
+			if _, err := (&Following{Partition: p, Epoch: p.Leader().Epoch}).Replicate(numberedAt(offset, epoch, n), 0, 0, 0); err != nil {
 				t.Fatal(err)
 			}
 		}

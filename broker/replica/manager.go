@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"sync"
 	"sync/atomic"
 
 	"github.com/gregorbroker/gregor/broker/replica/authority"
@@ -33,8 +32,6 @@ type Options struct {
 	// Clock, it does not jump when somebody sets the system time. nil = Clock.
 	Monotonic func() int64
 	Broker    *configs.Values // defaults for topics
-	// DefaultRetention suspends the default retention by age until it is closed. nil = no suspension.
-	DefaultRetention <-chan struct{}
 	// Controller receives ISR changes and log directories. If Controller is nil, nothing is reported.
 	Controller Controller
 	// BrokerEpoch returns the epoch of this process's registration, -1 before this process is registered.
@@ -57,6 +54,7 @@ type Manager struct {
 	Deleted     DeletedTopics
 	Impairments *Impairments
 	Delays      *Delays
+	Held        *HeldRecords
 
 	opts       Options
 	log        *zap.Logger
@@ -97,10 +95,6 @@ type Manager struct {
 	removed      removedReplicas
 	// tieredLogged has the names of the tiered topics that were logged. Only Apply uses it.
 	tieredLogged map[string]bool
-
-	// resolving is held while defaults or a topic.config is computed and stored, which needs no I/O. The default retention
-	// starts beside Apply, and an older result must not replace a newer one.
-	resolving sync.Mutex
 
 	mu     bubble.RWMutex // guards the maps and every topic.parts
 	byName map[string]*topic
@@ -156,6 +150,8 @@ func New(o Options) *Manager {
 	m.Deleted = DeletedTopics{m}
 	m.Impairments = newImpairments(m)
 	m.Delays = newDelays(m)
+	m.Held = newHeldRecords(m)
+	o.Logs.Holds = m.Held
 	o.Logs.Retired.Waiting.SetStatusSource(m.Deleted.status)
 	o.Logs.Retired.Waiting.SetPolicySource(m.Deleted.mayBeCompacted)
 	if o.BrokerEpoch == nil {
@@ -172,7 +168,7 @@ func New(o Options) *Manager {
 	m.disks = disks.New(disks.Options{Logs: o.Logs, Config: m.broker.Load, Monotonic: o.Monotonic, Workers: m.workers,
 		Log: m.log, Supervised: supervised, OnSpaceChange: m.spaceChanged})
 	m.steps = disks.NewStepRunner(m.disks)
-	m.defaults.Store(newTopicDefaults(m.LogConfig(o.Broker)))
+	m.defaults.Store(newTopicDefaults(o.Broker))
 	m.image.Store(image.Empty())
 	m.fetchers = m.newFetchers()
 	return m

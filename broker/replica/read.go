@@ -107,6 +107,9 @@ func (p *Partition) readLog(log *partlog.Log, o *ReadOptions) (res ReadResult, e
 		}
 		res.HighWatermark = p.HighWatermark()
 	}
+	if o.Follower != nil && res.Slice.Len > 0 && o.Start() < res.HighWatermark { // only while the follower catches up
+		res.Arrival = log.ArrivalAt(res.Slice.End - 1)
+	}
 	if o.Verify {
 		err = log.Verify(res.Slice)
 	}

@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 
 	"github.com/gregorbroker/gregor/broker/replica/authority"
+	"github.com/gregorbroker/gregor/broker/replica/holds"
 	"github.com/gregorbroker/gregor/broker/replica/integrity"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/epochs"
@@ -88,6 +90,8 @@ type TierState struct {
 	Segments []partlog.SegmentInfo // the active one is the last
 	// The limits of the local retention are negative if there are none.
 	LocalRetentionMs, LocalRetentionBytes int64
+	// HeldFrom is the first offset that the total retention by time must keep.
+	HeldFrom ids.Offset
 	// A leader with a Doubt serves nobody until ContinueRemote is called.
 	Doubt integrity.Doubt
 	// LacksTransactions means that the replica needs a call of SetRemoteTransactions.
@@ -98,18 +102,29 @@ type TierState struct {
 	truncations int64
 }
 
-// SegmentTimestamp is partlog.Log.SegmentTimestamp for one of the Segments. The error is partlog.ErrChanged if the
-// state is out of date.
-func (s *TierState) SegmentTimestamp(base ids.Offset) (int64, error) {
-	timestamp, err := s.log.SegmentTimestamp(base)
+// SegmentTimes returns the partlog.Log.SegmentTimestamp of one of the Segments, and its arrival if the default retention
+// depends on that, or else math.MaxInt64. The error is partlog.ErrChanged if the state is out of date.
+func (s *TierState) SegmentTimes(base ids.Offset) (timestamp, arrival int64, err error) {
+	timestamp, err = s.log.SegmentTimestamp(base)
+	arrival = math.MaxInt64
+	isTooOld := s.partition.m.opts.Clock()-timestamp > s.log.Config().RetentionMs
+	if err == nil && isTooOld && s.IsRetentionDefault() {
+		arrival, err = s.log.SegmentArrival(base)
+	}
 	switch {
 	case errors.Is(err, partlog.ErrChanged), s.log.TruncationCount() != s.truncations:
-		return 0, partlog.ErrChanged
+		return 0, 0, partlog.ErrChanged
 	case err != nil:
-		return 0, s.partition.handleLogError(err)
+		return 0, 0, s.partition.handleLogError(err)
 	}
-	return timestamp, nil
+	return timestamp, arrival, nil
 }
+
+// IsRetentionDefault is partlog.Config.IsRetentionDefault.
+func (s *TierState) IsRetentionDefault() bool { return s.log.Config().IsRetentionDefault }
+
+// ReportHeld is HeldRecords.ReportHeld.
+func (s *TierState) ReportHeld(bytes int64) { s.partition.m.Held.report(s.partition, bytes) }
 
 // TierState opens the log if necessary, and may read the disk.
 func (p *Partition) TierState() (s TierState, err error) {
@@ -134,6 +149,9 @@ func (p *Partition) TierState() (s TierState, err error) {
 	}
 	s.End, s.Epochs, s.LacksTransactions = s.log.EndOffset(), s.log.EpochHistory(), s.log.LacksRemoteTransactions()
 	s.LocalRetentionMs, s.LocalRetentionBytes = s.log.Config().LocalRetentionMs, s.log.Config().LocalRetentionBytes
+	if s.HeldFrom = holds.None; s.log.Config().IsRetentionDefault {
+		s.HeldFrom, _ = p.m.Held.find(p)
+	}
 	if s.log.TruncationCount() != s.truncations || p.role.Load().epoch != s.Epoch {
 		return s, fmt.Errorf("%w: the log or its leader has changed meanwhile", ErrNotLeader)
 	}

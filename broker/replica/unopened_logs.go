@@ -32,6 +32,14 @@ type unopenedLog struct {
 	// summarized.
 	config *partlog.Config
 	newest int64 // newest timestamp in ms, see partlog.Summary
+	rollAt int64 // see partlog.Summary
+}
+
+// isDue reports whether the log must be opened.
+func (r *unopenedLog) isDue(now int64) bool {
+	c := r.config
+	hasExpired := c.Delete && c.RetentionMs >= 0 && r.newest < now-c.RetentionMs
+	return r.newest == math.MinInt64 || hasExpired || r.rollAt < now
 }
 
 // openUnopenedLogs opens unused logs when retention or compaction has work to do in them, or when the
@@ -96,7 +104,7 @@ func (m *Manager) openNextLogs(rest []unopenedLog) int {
 			}
 			*r = summarized
 		}
-		if c := r.config; r.newest != math.MinInt64 && !(c.Delete && c.RetentionMs >= 0 && r.newest < now-c.RetentionMs) {
+		if !r.isDue(now) {
 			continue
 		}
 		err, ok := unlessOffline(p, func() error {
@@ -131,7 +139,7 @@ func (m *Manager) mustOpen(r *unopenedLog) bool {
 	if !ok {
 		return true // the log is open now, or it could not be opened, and the next attempt returns the same error
 	}
-	r.newest = g.NewestTimestamp
+	r.newest, r.rollAt = g.NewestTimestamp, g.RollAt
 	r.p.unopened.Store(new(g.Extent))
 	reg := m.Image().Topics.Partition(tp)
 	if reg == nil {

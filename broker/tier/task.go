@@ -131,7 +131,7 @@ func (m *Manager) observe(t *task) (*situation, error) {
 		return nil, err
 	}
 	for local := range s.view.NeededTimestamps(&s.Replica, s.copied, s.policy, m.nowMs()) {
-		local.Timestamp, err = s.state.SegmentTimestamp(local.Base)
+		local.Timestamp, local.Arrival, err = s.state.SegmentTimes(local.Base)
 		if errors.Is(err, partlog.ErrChanged) {
 			return m.observe(t)
 		}
@@ -160,6 +160,7 @@ func (m *Manager) observeUndated(t *task) (*situation, error) {
 	v := m.topicConfig(img, topic.Name)
 	s := &situation{task: t, state: state, Replica: replicaOf(&state), leader: state.Leads,
 		awaitsRemote: state.Doubt != integrity.NoDoubt, policy: policyOf(v)}
+	s.policy.IsDefault, s.policy.HeldFrom = state.IsRetentionDefault(), state.HeldFrom
 
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -224,11 +225,13 @@ func (m *Manager) refresh(t *task) error {
 	now, stats := m.nowMs(), PartitionStats{RemoteLog: extensions.RemoteLog{Loaded: true, Leader: s.leader, CopiedEnd: int64(s.copied)}}
 	stats.Segments, stats.Bytes = s.view.Size(s.LogStart)
 	if !s.leader {
+		s.state.ReportHeld(0) // the leader applies the total retention
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		t.stats = stats
 		return nil
 	}
+	s.state.ReportHeld(s.view.HeldBytes(&s.Replica, s.policy, now))
 	if isShorter(m.topicConfig(m.o.Image(), ids.RemoteMetadataTopic).Long(prop.RetentionMs), s.policy.RetentionMs) {
 		stats.Error = "the records of " + ids.RemoteMetadataTopic + " expire before the segments that they name: " +
 			"set its retention.ms to -1"

@@ -274,6 +274,13 @@ groups:
         annotations:
           summary: "No member of the share group {{ $labels.sharegroup }} reads the records of {{ $labels.topic }}."
           runbook: docs/guide/troubleshooting.md#groups-and-queues
+      - alert: GregorQueueHoldsRecordsBack
+        expr: sum by (job, sharegroup, topic, reason) (gregor_sharegroup_held_bytes) > 1024 * 1024 * 1024
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Over 1 GiB of {{ $labels.topic }} exceed the default retention, and are kept: {{ $labels.reason }} {{ $labels.sharegroup }}"
+          runbook: docs/guide/queues.md#retention
       - alert: GregorDeadLettersWait
         expr: sum by (job, sharegroup) (gregor_sharegroup_dead_letters_waiting) > 0
         for: 5m

@@ -383,6 +383,17 @@ tests:
         exp_alerts:
           - exp_labels: {job: bad, sharegroup: senders, topic: mails, severity: warning}
             exp_annotations: {summary: "No member of the share group senders reads the records of mails.", runbook: "docs/guide/troubleshooting.md#groups-and-queues"}
+  - name: GregorQueueHoldsRecordsBack
+    interval: 1m
+    input_series:
+      - {series: 'gregor_sharegroup_held_bytes{job="bad",instance="node1",sharegroup="senders",topic="mails",reason="jobs"}', values: 2000000000x30}
+      - {series: 'gregor_sharegroup_held_bytes{job="good",instance="node1",sharegroup="senders",topic="mails",reason="jobs"}', values: 5000x30}
+    alert_rule_test:
+      - alertname: GregorQueueHoldsRecordsBack
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {job: bad, sharegroup: senders, topic: mails, reason: jobs, severity: warning}
+            exp_annotations: {summary: "Over 1 GiB of mails exceed the default retention, and are kept: jobs senders", runbook: "docs/guide/queues.md#retention"}
   - name: GregorDeadLettersWait
     interval: 1m
     input_series:

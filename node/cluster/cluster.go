@@ -71,7 +71,6 @@ func Start(ctx context.Context, o Options) (*Cluster, error) {
 	if o.InMemoryNetwork {
 		c.network = faultnet.NewInMemory()
 	}
-	c.clock.hasAdvanced = make(chan struct{})
 	c.ports = ports{&c.o, c.network}
 	if c.folder, c.layout, err = openFolder(o); err != nil {
 		return nil, err

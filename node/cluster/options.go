@@ -40,9 +40,6 @@ type Options struct {
 	DiskRules    vfs.Rules     // for tests: the file system that disks in memory imitate
 	OnDial       func()        // for tests: is called when a node tries to connect
 
-	// KeepsOldRecords suspends the default retention until AdvanceClock, because tests use fixed timestamps.
-	KeepsOldRecords bool
-
 	// ReserveSocket takes a real port for a listener of a network in memory, which then gets the returned address.
 	// Its caller can thus relay real clients. It may be nil.
 	ReserveSocket func(node int, address string) (string, error)

@@ -57,9 +57,6 @@ func (c *Cluster) launch(m *member) *run {
 	r := &run{member: m, host: c.network.NewHost(m.ID), mount: faultdisk.NewMount(m.disks), cancel: cancel, ready: make(chan struct{}), done: make(chan struct{})}
 	o := node.Options{FS: r.mount, Now: c.clock.of(m), Monotonic: c.clock.now,
 		Reserve: r.host.Reserve, Dial: r.host.Dial, Version: c.o.Version, Store: c.o.Store}
-	if c.o.KeepsOldRecords {
-		o.DefaultRetention = c.clock.hasAdvanced
-	}
 	if c.o.OnDial != nil {
 		o.Dial = func(ctx context.Context, address string) (net.Conn, error) {
 			c.o.OnDial()

@@ -180,6 +180,11 @@ func (m *Mount) Stat(name string) (info vfs.Info, err error) {
 	return info, err
 }
 
+// SetModTime implements vfs.FS.
+func (m *Mount) SetModTime(name string, t time.Time) error {
+	return m.do("chtimes", name, false, func(_ *Disk, s vfs.FS) error { return s.SetModTime(name, t) })
+}
+
 // SyncDir implements vfs.FS.
 func (m *Mount) SyncDir(name string) error {
 	return m.do("sync", name, true, func(d *Disk, s vfs.FS) error {

@@ -50,6 +50,18 @@ func ShareGroups(each func(func(extensions.ShareStats)), name func(ids.TopicID) 
 	}
 }
 
+// HeldRecords returns the metric of the records that the default retention keeps for queues.
+func HeldRecords(list func() []extensions.HeldRecords) Source {
+	const help = "Size of the records that exceed the default retention, and are kept. " +
+		"The reason is jobs, dead-letters, or unknown while a coordinator has not answered."
+	return func(p *Page) {
+		for _, r := range list() {
+			p.Own("gregor_sharegroup_held_bytes", help, float64(r.Bytes),
+				Label{"sharegroup", r.Group}, Label{"topic", r.Topic}, Label{"reason", string(r.Reason)})
+		}
+	}
+}
+
 // ShareAcknowledgements returns Kafka's counters of the records that share groups have acknowledged.
 func ShareAcknowledgements(records func(kind int8) int64) Source {
 	names := map[int8]string{window.Accept: "Accept", window.Release: "Release", window.Reject: "Reject", window.Renew: "Renew"}

@@ -150,6 +150,11 @@ var (
 		Timeout: memberTimeout,
 		Without: "no member counts as gone",
 	})
+	// ListQueueStarts asks a share-state coordinator where the unfinished jobs of its queues begin, so that retention keeps them.
+	ListQueueStarts = declare(inTags(askQueueStartsTag, queueStartsTag), Declaration{
+		Name: "list-queue-starts", Carrier: kmsg.ReadShareGroupStateSummary, Needs: onCluster(clusterAction), IsExempt: true,
+		Without: "the states of that coordinator hold no records back",
+	})
 	// ResumeLetters tells the leader of share partitions that their dead letters wait.
 	ResumeLetters = declare(resumeLettersLayout, Declaration{
 		Name: "resume-letters", Carrier: kmsg.ReadShareGroupStateSummary, Needs: onCluster(clusterAction), IsExempt: true,

@@ -83,6 +83,7 @@ func TestCallsKeepTheirBytesAndAreNeverConfused(t *testing.T) {
 			`{"topic":"t","partition":1,"limit":2}`),
 		send(t, ChangeJob, GroupJobChange{"g", JobChange{"t", 1, 2, SkipJob}}, kmsg.AlterShareGroupOffsets, 1000008,
 			`{"topic":"t","partition":1,"offset":2,"action":"skip"}`),
+		send(t, ListQueueStarts, None{}, kmsg.ReadShareGroupStateSummary, 1000101, `{}`),
 		send(t, FindRecordTimes, []Position{}, kmsg.ListOffsets, 1000021, `[]`),
 		send(t, DescribeDeleted, id, kmsg.DescribeLogDirs, 1000062, unhex(idHex)),
 	}

@@ -50,6 +50,9 @@ var id = ids.TopicID{1, 15: 2}
 var payloads = []payload{
 	pin(RebalancesTag, 1000001, []Rebalance{{From: 1, To: 2, Reason: "r", Began: 3, Ended: 4, WaitingFor: []string{"m"}}},
 		`[{"from":1,"to":2,"reason":"r","began":3,"ended":4,"waitingFor":["m"]}]`),
+	pin(ArrivalTag, 1000100, 258, unhex("0000000000000102")),
+	pin(queueStartsTag, 1000101, QueueStarts{1: {{Group: "g", Partition: 2, Offset: 3}}, 4: nil},
+		`{"1":[{"g":"g","t":[0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,0],"p":2,"o":3}],"4":null}`),
 	pin(StatsScopeTag, 1000002, "", ""),
 	pin(StatsScopeTag, 1000002, "counters", "counters"),
 	pin(ShareStatsTag, 1000002,
@@ -187,7 +190,7 @@ var payloads = []payload{
 		[]fair.TableStats{{Table: "t", Entries: 1, Bytes: 2, Limit: 3, Refusals: 4, Creator: &fair.Owner{User: "u"}, LastRefused: &fair.Owner{Client: "c"}}},
 		&fair.Owner{Address: netip.IPv6Loopback()}, map[ids.NodeID]int64{3: 400}, &Probes{},
 		[]RefusedClients{{"r", "L", "p", "c", true, 1, []string{"a"}, UsageKey{User: "u"}, "e"}}, []UsageKey{{ClientID: "c"}}, []UsageKey{{ClientID: "n"}},
-		[]string{"u"}, map[string]int64{"L": 5}}}},
+		[]string{"u"}, map[string]int64{"L": 5}, nil}}},
 		`{"peer":{"node":1,"denied":"u"},"reports":[{"node":1,"broker":true,"controller":true,"knowsLeader":true,"hidesTopics":true,`+
 			`"settings":{"k":"v"},"listeners":{"L":"SSL"},"certificateEnds":{"L":2},`+
 			`"overrides":[{"fileKey":"a","fileValue":"b","key":"c","value":"d","ofNode":true}],`+

@@ -69,6 +69,7 @@ type NodeReport struct {
 	Unenforced []string `json:"unenforced,omitempty"`
 	// RevocationsDue maps listeners to the expiry of a revocation list that must be replaced now, in ms since 1970.
 	RevocationsDue map[string]int64 `json:"revocationsDue,omitempty"`
+	Held           []HeldRecords    `json:"held,omitempty"`
 }
 
 // RefusedClients are the clients that a listener keeps refusing for one reason. The node sends the words, so that

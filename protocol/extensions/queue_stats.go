@@ -19,6 +19,8 @@ type Outlook struct {
 	Scheduled int64      `json:"scheduled"` // records that are not due
 	// Expiring are those of them whose wait, from their timestamp on, is longer than retention.ms.
 	Expiring int64 `json:"expiring"`
+	// IsHeld means that retention.ms deletes no unfinished record, because the group is a queue and nobody has chosen that limit.
+	IsHeld bool `json:"held,omitempty"`
 }
 
 // ShareStats describes a share partition. A record is counted only if the group has received it and if it

@@ -8,6 +8,7 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -27,7 +28,8 @@ type trial struct {
 }
 
 func newTrial(t *testing.T, cfg *partlog.Config) *trial {
-	w := &trial{t: t, fs: vfs.NewMem(), now: start}
+	w := &trial{t: t, now: start}
+	w.fs = vfs.NewMemWithClock(func() time.Time { return time.UnixMilli(w.now) })
 	w.set = newSet(t, w.fs, func() int64 { return w.now })
 	var err error
 	w.l, _, err = w.set.OpenPartition(ids.TopicPartition{Topic: "t"}, ids.TopicID{1}, nil, cfg)
@@ -199,6 +201,7 @@ var experiments = map[string]experiment{
 	"FlushMs":             {nil, func(c *partlog.Config) { c.FlushMs = 10 }, (*trial).flushed},
 	"RetentionBytes":      {nil, func(c *partlog.Config) { c.RetentionBytes = 1000 }, (*trial).retained},
 	"RetentionMs":         {nil, func(c *partlog.Config) { c.RetentionMs = 10 }, (*trial).retained},
+	"IsRetentionDefault":  {nil, func(c *partlog.Config) { c.IsRetentionDefault = true }, (*trial).retainedLate},
 	"Tiered":              {alter: func(c *partlog.Config) { c.Tiered = true }, base: func(c *partlog.Config) { c.RetentionMs = 10 }, ask: (*trial).retained},
 	"LocalRetentionBytes": {alter: func(c *partlog.Config) { c.LocalRetentionBytes = 1 }, base: tiered, ask: (*trial).retainedLocally},
 	"LocalRetentionMs":    {alter: func(c *partlog.Config) { c.LocalRetentionMs = 10 }, base: tiered, ask: (*trial).retainedLocally},

@@ -50,6 +50,7 @@ type Cleaner struct {
 	// abandoned has the logs of busy that have failed for another reason.
 	abandoned []candidate
 	status    Status
+	deadlines map[ids.TopicPartition]tombstoneDeadline
 }
 
 // Limits bounds the memory of one cleaning; see Options.
@@ -62,7 +63,18 @@ func (c *Cleaner) SetLimits(l Limits) {
 	c.Limits = l
 }
 
+// work is what a log needs. The most urgent kind is last.
+type work int
+
+const (
+	noWork work = iota
+	searchTombstones
+	removeTombstones
+	compactRecords
+)
+
 type candidate struct {
+	work     work
 	tp       ids.TopicPartition
 	log      *partlog.Log
 	dir      *logdir.Dir
@@ -76,8 +88,8 @@ type candidate struct {
 const damagePauseMs = 1000
 
 // CleanOne compacts one log: of the logs that exceed min.cleanable.dirty.ratio or
-// max.compaction.lag.ms, it chooses the log with the largest dirty ratio. It returns false if there is
-// no such log, or if the log must be tried again later. The first argument is the current time in ms.
+// max.compaction.lag.ms, it chooses the log with the largest dirty ratio, or else one with expired tombstones. It returns
+// false if there is no such log, or if the log must be tried again later. The first argument is the current time in ms.
 // The second argument limits the CPU time of this goroutine; it may be nil.
 func (c *Cleaner) CleanOne(now int64, share *throttle.DutyCycle) bool {
 	share.Begin()
@@ -208,36 +220,72 @@ func (c *Cleaner) releaseRepaired(now int64) {
 
 // dirtiest returns the log that needs compaction most, among those that are not busy.
 func (c *Cleaner) dirtiest(now int64) (best candidate, ok bool) {
-	search := Search{At: now}
+	search, withDeadline := Search{At: now}, map[ids.TopicPartition]bool{}
 	c.Set.Each(func(tp ids.TopicPartition, log *partlog.Log, dir *logdir.Dir) {
 		cfg := log.Config()
-		if !cfg.Compact || c.isBusy(tp, log) || dir.Err() != nil || dir.Stalled() || log.Segments() < 2 {
+		if cfg.HasCompactionDeadline() {
+			withDeadline[tp] = true
+		}
+		if !cfg.Compact || c.isBusy(tp, log) || dir.Err() != nil || dir.Stalled() {
 			return
 		}
-		stable, known := c.Stable(tp)
-		if !known {
-			return
-		}
-		first := c.firstDirty(tp, log, dir)
-		if log.ActiveBase() <= first {
-			return // the usual case: nothing to compact
-		}
-		sealed, err := log.Sealed()
-		if err != nil {
-			return
-		}
-		ratio, age := DirtyRatio(sealed, Options{FirstDirty: first, Stable: stable, Now: now, Uncertainty: now - c.Set.ExpiryTime(now)}, cfg)
-		overdue := ratio > 0 && age > cfg.MaxCompactionLagMs
-		search.DirtyRatio = max(search.DirtyRatio, ratio)
-		if overdue {
-			search.DelayMs = max(search.DelayMs, age-cfg.MaxCompactionLagMs)
-		}
-		if ratio > 0 && (ratio > cfg.MinCleanableRatio || overdue) && (!ok || ratio > best.ratio) {
-			best, ok = candidate{tp: tp, log: log, dir: dir, first: first, ratio: ratio}, true
+		cand := candidate{tp: tp, log: log, dir: dir}
+		c.examine(&cand, now, &search)
+		if cand.work > best.work || cand.work == best.work && cand.ratio > best.ratio {
+			best = cand
 		}
 	})
+	c.forgetDeadlines(withDeadline)
 	c.recordSearch(search)
-	return best, ok
+	return best, best.work != noWork
+}
+
+// examine rolls a log if that is due, and sets what it needs.
+func (c *Cleaner) examine(cand *candidate, now int64, search *Search) {
+	tp, log, cfg := cand.tp, cand.log, cand.log.Config()
+	stable, known := c.Stable(tp)
+	if !known {
+		return
+	}
+	// A log reports the failure of its disk by itself, and the next search repeats a roll that has failed.
+	if overdueMs, _ := log.RollIfOld(now); cfg.HasCompactionDeadline() {
+		search.DelayMs = max(search.DelayMs, overdueMs)
+	}
+	if log.Segments() < 2 {
+		return
+	}
+	cand.first = c.firstDirty(tp, log, cand.dir)
+	if cfg.HasCompactionDeadline() && cand.first > log.StartOffset() {
+		cand.work = c.tombstoneWork(tp, log, now)
+	}
+	if log.ActiveBase() <= cand.first && cand.work == noWork {
+		return // the usual case: nothing to compact
+	}
+	sealed, err := log.Sealed()
+	o := Options{FirstDirty: cand.first, Stable: stable, Now: now, Uncertainty: now - c.Set.ExpiryTime(now)}
+	if err != nil || !mayCleanUpTo(sealed, o, cfg) {
+		cand.work = noWork
+		return
+	}
+	ratio, age := DirtyRatio(sealed, o, cfg)
+	overdue := ratio > 0 && age > cfg.MaxCompactionLagMs
+	search.DirtyRatio = max(search.DirtyRatio, ratio)
+	if overdue {
+		search.DelayMs = max(search.DelayMs, age-cfg.MaxCompactionLagMs)
+	}
+	if ratio > 0 && (ratio > cfg.MinCleanableRatio || overdue) {
+		cand.work, cand.ratio = compactRecords, ratio
+	}
+}
+
+// mayCleanUpTo reports whether a cleaning may rewrite all segments before o.FirstDirty.
+func mayCleanUpTo(sealed partlog.Sealed, o Options, cfg *partlog.Config) bool {
+	segs := cleanable(sealed, o, cfg)
+	return len(segs) > 0 && segs[len(segs)-1].Next >= o.FirstDirty
+}
+
+func (c *Cleaner) isReplicaBehind(tp ids.TopicPartition) bool {
+	return c.ReplicaBehind != nil && c.ReplicaBehind(tp)
 }
 
 // firstDirty returns the offset in the cleaner checkpoint. If the log no longer contains this offset,
@@ -252,16 +300,23 @@ func (c *Cleaner) firstDirty(tp ids.TopicPartition, log *partlog.Log, dir *logdi
 
 func (c *Cleaner) clean(cand candidate, now int64, share *throttle.DutyCycle) error {
 	stable, _ := c.Stable(cand.tp)
-	behind := c.ReplicaBehind != nil && c.ReplicaBehind(cand.tp) // after Stable, so that the answer covers all records before that offset
+	behind := c.isReplicaBehind(cand.tp) // after Stable, so that the answer covers all records before that offset
 	cuts := cand.log.TruncationCount()
 	c.mu.Lock()
 	limits := c.Limits
 	c.mu.Unlock()
 	began := time.Now()
-	st, err := Clean(cand.log, Options{FirstDirty: cand.first, Stable: stable, Now: now, Uncertainty: now - c.Set.ExpiryTime(now),
+	o := Options{FirstDirty: cand.first, Stable: stable, Now: now, Uncertainty: now - c.Set.ExpiryTime(now),
 		CodecSlots:    c.Set.Slots(),
-		KeepDeletions: behind, Stopped: c.Stopped,
-		MaxKeys: limits.MaxKeys, Slots: limits.MaxSlots, Buffer: limits.Buffer, Throttle: c.Throttle, Share: share})
+		KeepDeletions: behind, HasExpiredTombstones: cand.work == removeTombstones, Stopped: c.Stopped,
+		MaxKeys: limits.MaxKeys, Slots: limits.MaxSlots, Buffer: limits.Buffer, Throttle: c.Throttle, Share: share}
+	var st Stats
+	var err error
+	if cand.work == searchTombstones {
+		st.TombstonesDue, err = findTombstones(cand.log, o)
+	} else {
+		st, err = Clean(cand.log, o)
+	}
 	if errors.Is(err, segment.ErrCorrupt) && cand.log.TruncationCount() != cuts { // the file has become shorter
 		return partlog.ErrChanged
 	}
@@ -273,6 +328,10 @@ func (c *Cleaner) clean(cand candidate, now int64, share *throttle.DutyCycle) er
 	// removed, so the copy must be cleaned from the old offset on.
 	if _, known := c.Stable(cand.tp); !known || cand.log.TruncationCount() != cuts {
 		return partlog.ErrChanged
+	}
+	c.setTombstonesDue(cand, st.TombstonesDue)
+	if cand.work == searchTombstones {
+		return nil
 	}
 	c.mu.Lock()
 	c.status.Last, c.status.LastTime = st, time.Since(began)

@@ -17,6 +17,8 @@
 //   - The last batch of a producer, without records if necessary, because it has the
 //     producer's sequence. The last batch of the cleaned range is kept in the same way.
 //
+// With max.compaction.lag.ms, records and tombstones are removed in time even if nothing is appended (deadlines.go).
+//
 // The cleaner keeps the same batches as Kafka's, which tests/interop checks.
 //
 // A cleaning allocates nothing per record. A batch that loses no records is copied unchanged. Messages of the formats 0
@@ -31,6 +33,7 @@ import (
 	"io"
 	"io/fs"
 	"math"
+	"time"
 
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -58,8 +61,10 @@ type Options struct {
 	Uncertainty int64
 	// KeepDeletions keeps all tombstones and transaction markers, and does not start their delete.retention.ms.
 	KeepDeletions bool
-	MaxKeys       int // limit of keys in the map, 0 for none
-	Slots         int // limit of slots in the map, of SlotBytes each
+	// HasExpiredTombstones lets the cleaning rewrite a log without dirty segments.
+	HasExpiredTombstones bool
+	MaxKeys              int // limit of keys in the map, 0 for none
+	Slots                int // limit of slots in the map, of SlotBytes each
 	// Buffer is the size of each read and write, in bytes; 0 means 1 MiB. A larger batch is read whole.
 	Buffer   int
 	Throttle *throttle.Throttle  // may be nil
@@ -74,6 +79,9 @@ type Stats struct {
 	BytesRead, BytesWritten int64
 	RecordsRead, Records    int64
 	MapUse                  float64 // the share of Options.MaxKeys that was used; 0 without that limit
+	// TombstonesDue is the time, in ms, from which a cleaning can remove a tombstone before FirstDirty, or must start its
+	// delete.retention.ms. It is math.MaxInt64 without tombstones, and unknownDue if not all segments were read.
+	TombstonesDue int64
 }
 
 // DirtyRatio returns the dirty share of the log's cleanable bytes, and the age in ms of the oldest
@@ -126,6 +134,15 @@ type cleaner struct {
 	heads  []segment.Header
 }
 
+func newCleaner(l *partlog.Log, o Options) *cleaner {
+	c := &cleaner{l: l, o: o, cfg: l.Config(), end: o.FirstDirty, it: o.CodecSlots.Scanner(nil)}
+	c.it.DigestKeys = true
+	if c.o.Buffer <= 0 {
+		c.o.Buffer = 1 << 20
+	}
+	return c
+}
+
 // Clean compacts a log once. Only one cleaning of a log may run at a time.
 func Clean(l *partlog.Log, o Options) (Stats, error) {
 	if err := l.Flush(); err != nil { // without this flush, a crash could remove later records but keep the new segments
@@ -138,14 +155,10 @@ func Clean(l *partlog.Log, o Options) (Stats, error) {
 	if t, open := l.OldestTransaction(); open { // a refill may just have found it
 		o.Stable = min(o.Stable, t.First)
 	}
-	c := &cleaner{l: l, o: o, cfg: l.Config(), end: o.FirstDirty, it: o.CodecSlots.Scanner(nil)}
-	c.it.DigestKeys = true
-	if c.o.Buffer <= 0 {
-		c.o.Buffer = 1 << 20
-	}
-	c.stats.FirstDirty = o.FirstDirty
+	c := newCleaner(l, o)
+	c.stats.FirstDirty, c.stats.TombstonesDue = o.FirstDirty, unknownDue
 	segs := cleanable(sealed, o, c.cfg)
-	if len(segs) == 0 || segs[len(segs)-1].Next <= o.FirstDirty {
+	if len(segs) == 0 || segs[len(segs)-1].Next <= o.FirstDirty && !o.HasExpiredTombstones {
 		return c.stats, nil
 	}
 	if c.last, err = l.LastProducerBatches(); err != nil {
@@ -167,6 +180,7 @@ func Clean(l *partlog.Log, o Options) (Stats, error) {
 		c.stats.MapUse = float64(c.keys.n) / float64(o.MaxKeys)
 	}
 	c.txns = newTransactions(aborted)
+	c.stats.TombstonesDue = math.MaxInt64
 	for len(segs) > 0 && segs[0].Base < c.end {
 		n := group(segs, c.cfg, c.end)
 		if err := c.rewrite(sealed, segs[:n]); err != nil {
@@ -307,12 +321,24 @@ func (c *cleaner) rewrite(sealed partlog.Sealed, segs []partlog.SealedSegment) e
 		err = c.flush(out)
 	}
 	if err == nil {
+		c.keepArrival(out, segs)
 		err = errors.Join(out.Save(true, true), out.SyncTxns())
 	}
 	if err != nil {
 		return errors.Join(c.unlessRenamed(dir, err), segment.Remove(dir, base, "", deletion.Unfinished))
 	}
 	return c.l.Replace(sealed, base, old)
+}
+
+// keepArrival gives a new segment the arrival of the old ones, so that cleanings do not postpone its retention.
+func (c *cleaner) keepArrival(out *segment.Segment, old []partlog.SealedSegment) {
+	var arrival int64
+	for _, s := range old {
+		arrival = max(arrival, c.l.ArrivalAt(s.Base))
+	}
+	if arrival < c.o.Now {
+		_ = c.l.CleanedDir().FS.SetModTime(out.Path(), time.UnixMilli(arrival)) // a later arrival deletes nothing
+	}
 }
 
 // unlessRenamed returns the error err. If a file is missing because the log's directory was renamed

@@ -13,10 +13,7 @@ import (
 // call.
 func (c *cleaner) filter(h *segment.Header, v batch.View) ([]byte, error) {
 	discard := c.txns.addBatch(h)
-	horizon := int64(-1)
-	if v.HasDeleteHorizon() {
-		horizon = v.BaseTimestamp()
-	}
+	horizon := horizonOf(v)
 	emptyTxn := discard && h.Control()
 	if h.Control() {
 		discard = discard && c.expired(horizon)
@@ -38,13 +35,17 @@ func (c *cleaner) filter(h *segment.Header, v batch.View) ([]byte, error) {
 		return nil, err
 	}
 	setHorizon := horizon < 0 && (f.tombstones || emptyTxn) && !c.o.KeepDeletions
+	if setHorizon {
+		horizon = c.o.Now + c.cfg.DeleteRetentionMs
+	}
+	if f.tombstones {
+		c.noteTombstones(horizon)
+	}
 	switch {
 	case f.count == 0 && !must:
 		return nil, nil
 	case f.count == h.Count && !setHorizon && !h.Legacy: // v lacks the codec of an old message
 		return v, nil
-	case setHorizon:
-		horizon = c.o.Now + c.cfg.DeleteRetentionMs
 	}
 	return c.pack(h, v, f, horizon)
 }
@@ -89,6 +90,14 @@ func (c *cleaner) keeps(r *batch.Record, horizon int64) bool {
 		return false
 	}
 	return r.Value != nil || !c.expired(horizon)
+}
+
+// horizonOf returns the time at which the tombstones or the marker of a batch may be removed, or -1.
+func horizonOf(v batch.View) int64 {
+	if v.HasDeleteHorizon() {
+		return v.BaseTimestamp()
+	}
+	return -1
 }
 
 // expired reports whether the tombstones or the marker of a batch may be removed. horizon is -1 if the batch has none.

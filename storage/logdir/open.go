@@ -27,6 +27,8 @@ import (
 type Set struct {
 	Retired Register
 	Names   FolderNames
+	// Holds may be set before the first Tick.
+	Holds Holds
 
 	o    Options
 	dirs []*Dir

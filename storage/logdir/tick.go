@@ -144,7 +144,7 @@ func (s *Set) applyRetention(d *Dir, now int64, hw HighWatermarks) {
 	failures := d.Retention.Status().Failures
 	for tp, e := range s.snapshot() {
 		if e.dir == d && d.Err() == nil {
-			s.report(tp, d, counted(&d.Retention, retainLog(tp, e.log, now, hw)))
+			s.report(tp, d, counted(&d.Retention, s.retainLog(tp, e.log, now, hw)))
 		}
 	}
 	if d.Retention.Status().Failures == failures {
@@ -152,12 +152,29 @@ func (s *Set) applyRetention(d *Dir, now int64, hw HighWatermarks) {
 	}
 }
 
-func retainLog(tp ids.TopicPartition, log *partlog.Log, now int64, hw HighWatermarks) error {
-	if off, ok := hw(tp); ok {
-		_, err := log.ApplyRetention(now, off)
+// Holds says which records a retention that nobody has chosen must keep; see partlog.Log.ApplyRetentionBefore.
+type Holds interface {
+	HeldFrom(ids.TopicPartition) ids.Offset
+	// ReportHeld gets the size of the segments that have expired and are kept.
+	ReportHeld(tp ids.TopicPartition, bytes int64)
+}
+
+func (s *Set) retainLog(tp ids.TopicPartition, log *partlog.Log, now int64, hw HighWatermarks) error {
+	committed, ok := hw(tp)
+	if !ok {
+		return nil
+	}
+	isTiered := log.Config().Tiered
+	if isTiered || s.Holds == nil { // the caller applies the total retention of a tiered log
+		_, err := log.ApplyRetention(now, committed)
+		if err == nil && isTiered {
+			_, err = log.RollIfOld(now)
+		}
 		return err
 	}
-	return nil
+	_, heldBytes, err := log.ApplyRetentionBefore(now, committed, s.Holds.HeldFrom(tp))
+	s.Holds.ReportHeld(tp, heldBytes)
+	return err
 }
 
 func (s *Set) report(tp ids.TopicPartition, d *Dir, err error) {

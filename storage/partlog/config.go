@@ -1,6 +1,10 @@
 package partlog
 
-import "github.com/gregorbroker/gregor/protocol/batch"
+import (
+	"math"
+
+	"github.com/gregorbroker/gregor/protocol/batch"
+)
 
 // Config is the configuration of a topic's logs; the comments name Kafka's properties. All partitions
 // of a topic share a Config. A Config must not be changed after it was given to a log. For some
@@ -18,6 +22,7 @@ type Config struct {
 	Sync               bool  // gregor.fsync.enable; see SyncDue
 	RetentionBytes     int64 // retention.bytes, -1 = unlimited
 	RetentionMs        int64 // retention.ms, -1 = unlimited
+	IsRetentionDefault bool  // nobody has chosen RetentionMs; see ApplyRetentionBefore
 	FileDeleteDelayMs  int64 // file.delete.delay.ms
 	DeleteRetentionMs  int64 // delete.retention.ms
 	MinCompactionLagMs int64 // min.compaction.lag.ms
@@ -45,6 +50,11 @@ func (c *Config) rollMs() int64 {
 		return min(c.SegmentMs, c.MaxCompactionLagMs)
 	}
 	return c.SegmentMs
+}
+
+// HasCompactionDeadline reports whether the log is compacted, and max.compaction.lag.ms is set.
+func (c *Config) HasCompactionDeadline() bool {
+	return c.Compact && c.MaxCompactionLagMs != math.MaxInt64
 }
 
 // DefaultConfig returns Kafka 4.4's defaults.

@@ -2,6 +2,7 @@ package partlog
 
 import (
 	"errors"
+	"math"
 	"path/filepath"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -21,6 +22,8 @@ type expiry struct {
 	segments int  // the number of segments to remove; -1 if the examination was interrupted
 	roll     bool // the active segment of a tiered log has expired, and must be sealed to be copied
 	reason   string
+	// heldBytes is the size of the later segments that have expired too, but are held back.
+	heldBytes int64
 }
 
 // ApplyRetention removes the oldest segments of the log and returns their number. It removes segments
@@ -31,44 +34,53 @@ type expiry struct {
 //
 // Appends and reads do not wait while the files of the segments are examined and renamed.
 func (l *Log) ApplyRetention(now int64, hw ids.Offset) (int, error) {
-	if due, err := l.examineSegments(now, hw); !due || err != nil {
-		return 0, err
+	removed, _, err := l.ApplyRetentionBefore(now, hw, math.MaxInt64)
+	return removed, err
+}
+
+// ApplyRetentionBefore is like ApplyRetention. If Config.IsRetentionDefault is set, the time limit removes no record at or
+// after heldFrom, and heldBytes is the size of the segments that are kept only for that reason. Such a limit also counts
+// from the arrival of the records (arrival.go). Neither applies to the local retention of a tiered log, which loses no record.
+func (l *Log) ApplyRetentionBefore(now int64, hw, heldFrom ids.Offset) (removed int, heldBytes int64, _ error) {
+	due, err := l.examineSegments(now, hw, heldFrom)
+	if err != nil || due.segments == 0 && !due.roll {
+		return 0, due.heldBytes, err
 	}
-	gone, report, err := l.detachExpired(now, hw)
+	gone, report, err := l.detachExpired(now, hw, heldFrom)
 	if gone == nil {
-		return 0, err
+		return 0, due.heldBytes, err
 	}
 	if l.env.Expired != nil {
 		l.env.Expired(report)
 	}
-	return len(gone.bases), l.discardDetached(gone, now)
+	return len(gone.bases), due.heldBytes, l.discardDetached(gone, now)
 }
 
-// examineSegments reports whether a segment may have expired. It reads the sizes and timestamps that retention needs,
+// examineSegments finds the segments that may have expired. It reads the sizes and timestamps that retention needs,
 // which the segments then keep in memory. It releases the lock after each segment.
-func (l *Log) examineSegments(now int64, hw ids.Offset) (bool, error) {
+func (l *Log) examineSegments(now int64, hw, heldFrom ids.Offset) (expiry, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err := l.usable(); err != nil {
-		return false, err
+		return expiry{}, err
 	}
 	if !l.inUse.Load() { // CloseIdle has kept the state if a transaction was undecided
 		l.producers.release()
 	}
-	due, err := l.expired(now, hw, func(s *segment.Segment) bool {
+	due, err := l.expired(now, hw, heldFrom, func(s *segment.Segment) bool {
 		l.mu.Unlock()
 		l.mu.Lock()
 		return !l.closed && l.segs.contains(s)
 	})
 	if errors.Is(err, ErrChanged) { // a segment was removed while its timestamps were read
-		return true, nil
+		return expiry{segments: -1}, nil
 	}
-	return due.segments != 0 || due.roll, err
+	return due, err
 }
 
 // detachExpired removes the expired segments from the log, but leaves their files. Unless the result is nil, the caller
 // must pass it to discardDetached.
-func (l *Log) detachExpired(now int64, hw ids.Offset) (_ *detached, report ExpiredSegments, _ error) {
+func (l *Log) detachExpired(now int64, hw, heldFrom ids.Offset) (_ *detached, report ExpiredSegments, _ error) {
 	l.wmu.Lock()
 	defer l.wmu.Unlock()
 	l.mu.Lock()
@@ -76,7 +88,7 @@ func (l *Log) detachExpired(now int64, hw ids.Offset) (_ *detached, report Expir
 	if err := l.usable(); err != nil || l.trash.renaming() != nil {
 		return nil, report, err
 	}
-	due, err := l.expired(now, hw, func(*segment.Segment) bool { return true })
+	due, err := l.expired(now, hw, heldFrom, func(*segment.Segment) bool { return true })
 	n := due.segments
 	if due.roll {
 		if err = l.roll(now); errors.Is(err, ErrDiskFull) { // the next call tries again
@@ -104,7 +116,7 @@ func (l *Log) detachExpired(now int64, hw ids.Offset) (_ *detached, report Expir
 
 // expired finds the segments to remove. It calls proceed before it uses a segment, and is interrupted if the result is false.
 // Callers hold mu.
-func (l *Log) expired(now int64, hw ids.Offset, proceed func(*segment.Segment) bool) (due expiry, err error) {
+func (l *Log) expired(now int64, hw, heldFrom ids.Offset, proceed func(*segment.Segment) bool) (due expiry, err error) {
 	cfg, segs := l.config.Load(), l.segs
 	rule, expiryTime := l.localRetention(cfg), l.env.ExpiryTime(now)
 	var total int64
@@ -142,11 +154,16 @@ func (l *Log) expired(now int64, hw ids.Offset, proceed func(*segment.Segment) b
 		case rule.bytes >= 0 && total-rule.bytes >= size:
 			reason = "size limit"
 		case rule.ms >= 0:
-			newest, err := l.retainedSince(segs[i:], cfg, now)
+			isOld, err := l.exceedsTimeLimit(segs[i:], cfg, rule, now, expiryTime)
 			if err != nil {
 				return due, l.errf("retention", err)
 			}
-			if expiryTime-newest > rule.ms {
+			if isOld && rule.isDefault && next > heldFrom {
+				due.heldBytes += size
+				rule.bytes = -1 // the oldest segment is within that limit, so all are
+				continue
+			}
+			if isOld {
 				reason = "time limit"
 			}
 		}
@@ -159,6 +176,16 @@ func (l *Log) expired(now int64, hw ids.Offset, proceed func(*segment.Segment) b
 		due.reason = reason
 	}
 	return due, nil
+}
+
+// exceedsTimeLimit reports whether segs[0] is older than the rule allows.
+func (l *Log) exceedsTimeLimit(segs []*segment.Segment, cfg *Config, rule retention, now, expiryTime int64) (bool, error) {
+	newest, err := l.retainedSince(segs, cfg, now)
+	if isOld := expiryTime-newest > rule.ms; err != nil || !isOld || !rule.isDefault {
+		return isOld, err
+	}
+	arrival, err := l.arrivalOf(segs[0], cfg, now)
+	return expiryTime-arrival > rule.ms, err
 }
 
 // retainedSince returns the timestamp from which the retention of segs[0] counts. Missing records, and a segment that has

@@ -28,6 +28,44 @@ func segmentAge(s *segment.Segment, timestamp, now int64) int64 {
 	return now - s.Created
 }
 
+// RollIfOld rolls the active segment if its first record is older than segment.ms or max.compaction.lag.ms. Otherwise only
+// an append would let the cleaner or remote storage have that segment. If the roll fails, overdueMs is its delay.
+func (l *Log) RollIfOld(now int64) (overdueMs int64, _ error) {
+	if overdue, err := l.rollOverdueMs(now); overdue <= 0 || err != nil {
+		return 0, err
+	}
+	l.wmu.Lock()
+	defer l.wmu.Unlock()
+	overdue, err := l.rollOverdueMs(now) // an append may have rolled the segment
+	if overdue <= 0 || err != nil {
+		return 0, err
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err := l.roll(now); err != nil {
+		return overdue, err
+	}
+	return 0, nil
+}
+
+// rollOverdueMs returns the time since the active segment should have been rolled. It reads the disk once for each segment.
+func (l *Log) rollOverdueMs(now int64) (int64, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	s := l.segs.active()
+	if err := l.usable(); err != nil || s == nil {
+		return 0, err
+	}
+	if size, err := s.Size(); size == 0 || err != nil {
+		return 0, err
+	}
+	since, err := l.oldest(s, s.Created)
+	if s.IsNew { // otherwise old timestamps would cause a roll at each call
+		since = max(since, s.Created)
+	}
+	return max(now-since, 0) - (l.config.Load().rollMs() - l.jitter), err
+}
+
 func (l *Log) drawJitter() {
 	l.jitter = 0
 	cfg := l.config.Load()

@@ -29,13 +29,16 @@ type Summary struct {
 	// with retention.ms. After a crash the value may be too small, and the log is then opened
 	// unnecessarily. If there is no segment, the value is MaxInt64.
 	NewestTimestamp int64
+	// RollAt is the time, in ms, by which the active segment of a compacted log is older than segment.ms. It is MaxInt64 for
+	// other logs, and if that segment is empty.
+	RollAt int64
 }
 
 // Summarize describes a log without opening it. It lists the directory, reads the last entry of one
 // time index, and reads the sizes of the segments. `start` is the log's start offset.
 // `clean` is the offset up to which the log was compacted, or 0.
 func Summarize(fsys vfs.FS, dir string, start, clean ids.Offset, c *Config) (Summary, error) {
-	g := Summary{Extent: Extent{Start: start}, NewestTimestamp: math.MaxInt64}
+	g := Summary{Extent: Extent{Start: start}, NewestTimestamp: math.MaxInt64, RollAt: math.MaxInt64}
 	names, err := fsys.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return g, nil
@@ -83,10 +86,27 @@ func Summarize(fsys vfs.FS, dir string, start, clean ids.Offset, c *Config) (Sum
 	if c.Delete && c.RetentionBytes >= 0 && oldest > 0 && total-oldest >= c.RetentionBytes { // retention can remove the oldest segment
 		g.HasWork = true
 	}
+	if c.HasCompactionDeadline() && total > 0 { // only the cleaner can find tombstones
+		g.HasWork = true
+	}
+	if c.Compact {
+		if g.RollAt, err = rollTime(segs.active(), c); err != nil {
+			return g, err
+		}
+	}
 	if c.Delete {
 		g.NewestTimestamp, err = newestOf(fsys, dir+"/"+segment.FileName(bases[0], ""), len(bases) > 1)
 	}
 	return g, err
+}
+
+// rollTime returns Summary.RollAt. It counts from the last write, so that it need not open the file.
+func rollTime(active *segment.Segment, c *Config) (int64, error) {
+	if size, err := active.Size(); size == 0 || err != nil {
+		return math.MaxInt64, err
+	}
+	written, err := active.ModTime()
+	return written + min(c.rollMs(), math.MaxInt64-max(written, 0)), err
 }
 
 // segmentSizes returns the size of the oldest segment, and that of all.

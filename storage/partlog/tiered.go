@@ -335,6 +335,7 @@ func (r *RemotePart) history() *epochs.History {
 type retention struct {
 	bytes, ms int64      // -1: no limit
 	before    ids.Offset // later segments are kept, unless they end before the local start
+	isDefault bool       // Config.IsRetentionDefault applies to ms
 }
 
 // localRetention returns the rule for the local segments. A tiered log deletes only what is in remote
@@ -342,10 +343,10 @@ type retention struct {
 func (o *offsets) localRetention(cfg *Config) retention {
 	switch {
 	case cfg.Tiered:
-		return retention{cfg.LocalRetentionBytes, cfg.LocalRetentionMs, min(o.deletableEnd, o.recovered)}
+		return retention{cfg.LocalRetentionBytes, cfg.LocalRetentionMs, min(o.deletableEnd, o.recovered), false}
 	case cfg.Delete:
-		return retention{cfg.RetentionBytes, cfg.RetentionMs, math.MaxInt64}
+		return retention{cfg.RetentionBytes, cfg.RetentionMs, math.MaxInt64, cfg.IsRetentionDefault}
 	default:
-		return retention{-1, -1, math.MaxInt64}
+		return retention{-1, -1, math.MaxInt64, false}
 	}
 }

@@ -107,6 +107,7 @@ const onlyPlaceholders = -3
 // Usage holds what the owner of a segment records about the segment.
 type Usage struct {
 	Created       int64 // ms, when the segment was created or opened; used to roll a segment without timestamps
+	IsNew         bool  // this process has created the segment
 	Active        bool  // batches are appended to this segment
 	UsedSinceTick bool
 	Unlisted      bool // the file is about to be removed or shortened, so the log's list of segments must not have it
@@ -196,7 +197,7 @@ func Create(dir *Dir, base ids.Offset, now, preallocate int64) (*Segment, error)
 		}
 	}
 	s := &Segment{Base: base, dir: dir, facts: facts{0, TimestampOffset{-1, base}, -1}, Usage: Usage{Created: now}, loaded: &loaded{log: f, hasTxn: true}}
-	s.TxnIndex, s.newestVerified = TxnIndexComplete, true
+	s.TxnIndex, s.newestVerified, s.IsNew = TxnIndexComplete, true, true
 	s.loaded.index.reset()
 	s.loaded.times.reset()
 	return s, nil

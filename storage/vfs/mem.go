@@ -263,6 +263,18 @@ func (m *Mem) Stat(name string) (Info, error) {
 	return Info{Size: int64(len(n.cache)), ModTime: n.modTime, IsDir: n.isDir}, nil
 }
 
+// SetModTime implements FS.
+func (m *Mem) SetModTime(name string, t time.Time) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	n := m.lookup(name)
+	if n == nil {
+		return pathErr("chtimes", name, fs.ErrNotExist)
+	}
+	n.modTime = t
+	return nil
+}
+
 // SyncDir implements FS.
 func (m *Mem) SyncDir(name string) error {
 	m.mu.Lock()

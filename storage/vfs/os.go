@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"os"
+	"time"
 
 	"github.com/gregorbroker/gregor/internal/netpoll"
 )
@@ -139,6 +140,11 @@ func (osFS) Stat(name string) (Info, error) {
 		return Info{}, err
 	}
 	return Info{Size: st.Size(), ModTime: st.ModTime(), IsDir: st.IsDir()}, nil
+}
+
+// SetModTime implements FS.
+func (osFS) SetModTime(name string, t time.Time) error {
+	return os.Chtimes(SystemPath(name), time.Time{}, t)
 }
 
 // SyncDir makes the entries of the directory durable.

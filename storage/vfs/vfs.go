@@ -38,6 +38,8 @@ type FS interface {
 	// ReadDir lists names in ascending order, without those of IsDesktopEntry.
 	ReadDir(name string) ([]Entry, error)
 	Stat(name string) (Info, error)
+	// SetModTime changes Info.ModTime of a file. The change is not durable.
+	SetModTime(name string, t time.Time) error
 	// SyncDir makes the directory's entries durable.
 	SyncDir(name string) error
 	// Lock takes an exclusive lock that ends with the process. The error is ErrLocked if

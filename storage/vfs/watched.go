@@ -138,6 +138,12 @@ func (w *Watched) Stat(name string) (Info, error) {
 	return w.FS.Stat(name)
 }
 
+// SetModTime implements FS.
+func (w *Watched) SetModTime(name string, t time.Time) error {
+	defer w.slow.begin().Add(-1)
+	return w.FS.SetModTime(name, t)
+}
+
 // SyncDir implements FS.
 func (w *Watched) SyncDir(name string) error {
 	defer w.slow.begin().Add(-1)

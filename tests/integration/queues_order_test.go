@@ -155,10 +155,9 @@ func TestOrderWithTransactionsAndDeadLetters(t *testing.T) {
 func TestOrderOnACompactedTopic(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
 		c := startOrder(t, rig.Options{Properties: map[string]string{"log.cleaner.backoff.ms": "20"}, Topics: []rig.Topic{{Name: "jobs", Partitions: 1,
-			Configs: map[string]string{"cleanup.policy": "compact", "segment.ms": "1", "min.cleanable.dirty.ratio": "0"}}}}, orderSetting, "key")
+			Configs: map[string]string{"cleanup.policy": "compact", "internal.segment.bytes": "100", "min.cleanable.dirty.ratio": "0"}}}}, orderSetting, "key")
 		for _, keys := range []string{"a", "b", "a", "b", "a"} {
-			time.Sleep(5 * time.Millisecond) // each record has its own segment, and the last one is not compacted
-			c.produce(keys)
+			c.produce(keys) // each record has its own segment, and the last one is not compacted
 		}
 		c.Await(func() error {
 			cl := c.client(kgo.ConsumeTopics("jobs"))

@@ -61,6 +61,7 @@ func newCallExamples() callExamples {
 	addExample(all, claims.Call, claims.Request{Op: claims.List})
 	addExample(all, ext.PauseMember, ext.Pause{Member: member})
 	addExample(all, ext.ReportProgress, ext.ProgressReport{Progress: []ext.Progress{{Member: member}}})
+	addExample(all, ext.ListQueueStarts, ext.None{})
 	addExample(all, ext.ReportWorkers, ext.WorkersReport{Workers: &ext.Workers{Group: "g"}})
 	addExample(all, ext.ResumeLetters, &kmsg.ReadShareGroupStateSummaryRequest{GroupID: "g"})
 	return all

@@ -27,6 +27,7 @@ type coldJob struct {
 	fp                      *fetchedPartition
 	records                 []byte
 	highWatermark, logStart ids.Offset
+	arrival                 int64
 	err                     error
 }
 
@@ -93,7 +94,7 @@ func (f *fetcher) runCold(jobs []coldJob) {
 		case j.records == nil:
 			_, jobs[i].err = j.fp.BeginFollowing()
 		default:
-			_, jobs[i].err = j.fp.Replicate(j.records, j.highWatermark, j.logStart)
+			_, jobs[i].err = j.fp.Replicate(j.records, j.highWatermark, j.logStart, j.arrival)
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/gregorbroker/gregor/broker/replica"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -355,6 +356,7 @@ func (f *fetcher) nextEpoch(session int32) {
 func (f *fetcher) handlePartition(fp *fetchedPartition, r *kmsg.FetchResponseTopicPartition) (quotaDelay time.Duration) {
 	delete(f.catchingUp, fp.key)
 	var at replica.FetchPoint
+	arrival, _ := extensions.ArrivalTag.Get(&r.UnknownTags)
 	err := kerr.ErrorForCode(r.ErrorCode)
 	fp.probe.due = f.stream.open && (err != nil || r.DivergingEpoch.EndOffset >= 0)
 	switch {
@@ -370,11 +372,12 @@ func (f *fetcher) handlePartition(fp *fetchedPartition, r *kmsg.FetchResponseTop
 	case f.learnLag(fp, ids.Offset(r.HighWatermark)):
 		return 0
 	case len(r.RecordBatches) > 0 && fp.ColdForAppend() &&
-		f.postpone(coldJob{fp: fp, records: r.RecordBatches, highWatermark: ids.Offset(r.HighWatermark), logStart: ids.Offset(r.LogStartOffset)}):
+		f.postpone(coldJob{fp: fp, records: r.RecordBatches, arrival: arrival,
+			highWatermark: ids.Offset(r.HighWatermark), logStart: ids.Offset(r.LogStartOffset)}):
 		return fp.QuotaDelay(len(r.RecordBatches))
 	default:
 		fp.leaderHighWatermark = ids.Offset(r.HighWatermark)
-		at, err = fp.Replicate(r.RecordBatches, ids.Offset(r.HighWatermark), ids.Offset(r.LogStartOffset))
+		at, err = fp.Replicate(r.RecordBatches, ids.Offset(r.HighWatermark), ids.Offset(r.LogStartOffset), arrival)
 	}
 	if err != nil {
 		f.retryLater(fp, err)

@@ -70,7 +70,7 @@ func continueAfterAnError(t *testing.T, session int32) {
 	if at := offset(req); at != 0 {
 		t.Fatalf("begins at %d", at)
 	}
-	if _, err := (&replica.Following{Partition: p, Epoch: 0}).Replicate(batchAt(0), 0, 0); err != nil { // as if the failed request had appended its record
+	if _, err := (&replica.Following{Partition: p, Epoch: 0}).Replicate(batchAt(0), 0, 0, 0); err != nil { // as if the failed request had appended its record
 		t.Fatal(err)
 	}
 	if err := f.handle(fetched(session, batchAt(0))); err != nil {
@@ -201,7 +201,7 @@ func TestFirstRecordsOfManyPartitions(t *testing.T) {
 		return err == nil
 	})
 	busy, _ := w.m.Get(tp("t", parts-1))
-	if _, err := (&replica.Following{Partition: busy, Epoch: 0}).Replicate(batchAt(0), 0, 0); err != nil {
+	if _, err := (&replica.Following{Partition: busy, Epoch: 0}).Replicate(batchAt(0), 0, 0, 0); err != nil {
 		t.Fatal(err)
 	}
 	f.nextRequest(w.fetchers.Monotonic())
@@ -271,10 +271,10 @@ func TestFormerFetcherChangesNothing(t *testing.T) {
 	late := newFetchedPartition(p, 0)
 	former.insert(late)
 	former.remove(p)
-	if _, err := newFetchedPartition(p, 0).Replicate(batchAt(0), 0, 0); err != nil {
+	if _, err := newFetchedPartition(p, 0).Replicate(batchAt(0), 0, 0, 0); err != nil {
 		t.Fatal(err)
 	}
-	_, appended := late.Replicate(batchAt(1), 2, 0)
+	_, appended := late.Replicate(batchAt(1), 2, 0, 0)
 	_, truncated := late.TruncateToEnd(0)
 	if end := logOf(p).EndOffset(); end != 1 || !late.HasEnded(appended) || !late.HasEnded(truncated) {
 		t.Errorf("the log ends at %d, want 1; the append returned %v, and the truncation %v", end, appended, truncated)

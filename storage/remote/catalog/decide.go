@@ -13,6 +13,7 @@ type Local struct {
 	Base, Next ids.Offset
 	Size       int64
 	Timestamp  int64 // the largest one, in ms; the time of the last write if the records have none
+	Arrival    int64 // the time by which the partition had the records, in ms, or a later one
 	Undated    bool  // Timestamp was not read, so the segment does not expire by time; see NeededTimestamps
 	Incomplete bool  // its file was removed or shortened
 }
@@ -88,7 +89,21 @@ type Policy struct {
 	RetentionMs, RetentionBytes int64 // over both tiers
 	CopyLagMs, CopyLagBytes     int64 // a segment is copied when it reaches either (KIP-1241)
 	CopyDisabled                bool
+	// IsDefault means that nobody has chosen RetentionMs. It then also counts from the arrival of the records, and keeps
+	// those from HeldFrom on.
+	IsDefault bool
+	HeldFrom  ids.Offset
 }
+
+// isTooOld reports whether a part is known to exceed RetentionMs.
+func (p Policy) isTooOld(part Local, nowMs int64) bool {
+	if p.IsDefault {
+		part.Timestamp = max(part.Timestamp, part.Arrival)
+	}
+	return part.isOlder(p.RetentionMs, nowMs)
+}
+
+func (p Policy) holds(part Local) bool { return p.IsDefault && part.Next > p.HeldFrom }
 
 // Copied returns the offset below which the replica's local records are also in finished segments. It is at least the log start.
 //
@@ -143,7 +158,7 @@ func (r *Replica) Backlog(copied ids.Offset, p Policy, nowMs int64) (b Backlog) 
 // the local segments, so no offset is in two parts. A piece has the share of its segment's bytes that it has of the offsets.
 func (v *View) eachPart(r *Replica, f func(Local) bool) {
 	for _, p := range v.From(r.LogStart) {
-		part := Local{Base: p.From, Next: min(p.To, r.LocalStart), Size: p.Size, Timestamp: p.MaxTimestamp}
+		part := Local{Base: p.From, Next: min(p.To, r.LocalStart), Size: p.Size, Timestamp: p.MaxTimestamp, Arrival: p.EventTime}
 		if part.Next <= max(part.Base, r.LogStart) {
 			break
 		}
@@ -177,7 +192,7 @@ func (v *View) Retain(r *Replica, p Policy, nowMs int64) ids.Offset {
 	start := r.LogStart
 	v.eachPart(r, func(part Local) bool {
 		size -= part.Size
-		expired := part.isOlder(p.RetentionMs, nowMs) || p.RetentionBytes >= 0 && size >= p.RetentionBytes
+		expired := p.isTooOld(part, nowMs) && !p.holds(part) || p.RetentionBytes >= 0 && size >= p.RetentionBytes
 		if !expired || part.Next > limit {
 			return false
 		}
@@ -185,6 +200,18 @@ func (v *View) Retain(r *Replica, p Policy, nowMs int64) ids.Offset {
 		return true
 	})
 	return start
+}
+
+// HeldBytes returns the size of the parts that exceed the retention by time, and are kept because of Policy.HeldFrom.
+func (v *View) HeldBytes(r *Replica, p Policy, nowMs int64) (bytes int64) {
+	v.eachPart(r, func(part Local) bool {
+		isTooOld := p.isTooOld(part, nowMs)
+		if isTooOld && p.holds(part) {
+			bytes += part.Size
+		}
+		return isTooOld
+	})
+	return bytes
 }
 
 // FirstKept returns the first offset at or after the log start that the replica or a segment of any lineage has. It is

@@ -57,6 +57,7 @@ var checks = []check{
 	{"the state of clients", metadata, ofReports(nodeChecks.clientState)},
 	{"unread replies", metadata, ofReports(nodeChecks.unreadReplies)},
 	{"background work", metadata, ofReports(nodeChecks.backgroundWork)},
+	{"held records", metadata, ofReports(nodeChecks.heldRecords)},
 	{"fallbacks", metadata, ofReports(nodeChecks.fallbacks)},
 	{"refused clients", metadata, ofReports(nodeChecks.refusedClients)},
 	{"old passwords", metadata, ofReports(nodeChecks.oldPasswords)},

@@ -32,6 +32,16 @@ type backlog struct {
 	outlooks     map[int32]extensions.Outlook // by partition; none from Apache Kafka
 }
 
+// isHeld reports whether the brokers keep the jobs beyond retention.ms.
+func (b backlog) isHeld() bool {
+	for _, o := range b.outlooks {
+		if o.IsHeld {
+			return true
+		}
+	}
+	return false
+}
+
 // backlogs asks the coordinator of share groups. Other checks report partitions without an answer.
 func (r *Report) backlogs(ctx context.Context, v *visit, groups []string) (out []backlog) {
 	resp, err := share.OutlookRequest(groups...).RequestWith(ctx, v)
@@ -74,6 +84,9 @@ func (r *Report) expiringJobs(ctx context.Context, brokers []*visit, backlogs []
 		r.jobsBeyondRetention(b, own[byAge])
 		ms, _ := strconv.ParseFloat(own[byAge], 64)
 		bytes, _ := strconv.ParseFloat(own[bySize], 64)
+		if b.isHeld() {
+			ms = 0
+		}
 		before := now.UnixMilli() - int64(ms*retentionUsed)
 		reached := askEach(r, holdersOf(b.topic, brokers), func(r *Report, v *visit) (key string) {
 			if ms > 0 && before > 0 && r.hasOlderJobs(ctx, v, b, stats[b.group], before) {

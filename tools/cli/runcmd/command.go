@@ -87,7 +87,7 @@ data is deleted. Later versions may add requests and fields, and reword errors.`
 func (f *flags) options() (setup, error) {
 	var o setup
 	o.Options = cluster.Options{Nodes: f.nodes, TLS: f.tls, Listen: f.listen, Version: f.version,
-		SchemaRegistry: true, KeepsOldRecords: true, Properties: map[string]string{}}
+		SchemaRegistry: true, Properties: map[string]string{}}
 	if f.nodes < 1 || f.nodes > maxNodes {
 		return o, human.Usage("--nodes %d: give 1 to %d", f.nodes, maxNodes)
 	}

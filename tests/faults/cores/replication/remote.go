@@ -124,7 +124,7 @@ func (t *tier) refresh(p *replica.Partition, state *replica.TierState) {
 		return
 	}
 	for _, s := range state.Segments {
-		timestamp, err := state.SegmentTimestamp(s.Base)
+		timestamp, _, err := state.SegmentTimes(s.Base)
 		if err != nil {
 			return
 		}
