@@ -53,7 +53,7 @@ func (sh *shard) delete(id string) ([]runtime.Record, *kerr.Error) {
 	if err := g.CheckDelete(); err != nil {
 		return nil, err
 	}
-	return slices.Concat(sh.offsets.DeleteAll(id), sh.claims.DeleteGroup(id), g.Tombstones()), nil
+	return slices.Concat(sh.offsets.DeleteAll(id), sh.claims.DeleteGroup(id), sh.newPartitions.DeleteGroup(id), g.Tombstones()), nil
 }
 
 func distinct(list []string) []string {

@@ -14,6 +14,8 @@ type group interface {
 	Members() int
 	IsEmpty() bool
 	Subscribed(topic string) bool
+	// SubscribedTopics returns the topics that the members are known to subscribe to, in order.
+	SubscribedTopics() []string
 	CheckCommit(offsets.Committer) *kerr.Error
 	CheckFetch(memberID string, epoch int32) *kerr.Error
 	CheckOffsetDelete() *kerr.Error

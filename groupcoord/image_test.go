@@ -1,6 +1,9 @@
 package groupcoord
 
 import (
+	"maps"
+	"testing/synctest"
+
 	"github.com/gregorbroker/gregor/groupcoord/modern"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
@@ -56,3 +59,57 @@ func (v view) Names(f func(string) bool) {
 
 // image returns the catalog as a modern.Image, for tests that do not change the catalog.
 func (c catalog) image() modern.Image { return c }
+
+// datedView is a view that knows when some topics were created.
+type datedView struct {
+	view
+	createdAt map[string]ids.Offset // never changed
+}
+
+func (v datedView) Topic(name string) (modern.Topic, bool) {
+	t, ok := v.view.Topic(name)
+	t.CreatedAt = v.createdAt[name]
+	return t, ok
+}
+
+func (v datedView) TopicByID(id ids.TopicID) (modern.Topic, bool) {
+	name, _ := v.NameOf(id)
+	return v.Topic(name)
+}
+
+func (v datedView) Version() int64 {
+	version := v.view.Version()
+	for _, at := range v.createdAt {
+		version = max(version, int64(at))
+	}
+	return version
+}
+
+// createTopic creates a topic, or replaces it by a topic with another id.
+func (h *testCoordinator) createTopic(name string, partitions int32) {
+	at := ids.Offset(h.image().Version() + 1)
+	old, replaces := h.topics[name]
+	created := map[string]ids.Offset{}
+	maps.Copy(created, h.createdAt)
+	created[name] = at
+	h.topics[name], h.createdAt = catalogEntry{ids.TopicID{0: 9, 14: byte(at >> 8), 15: byte(at)}, partitions}, created
+	if replaces {
+		h.svc.TopicsDeleted([]DeletedTopic{{Name: name, ID: old.id}})
+	}
+	h.svc.TopicsChanged([]string{name}, true)
+	synctest.Wait()
+}
+
+func (h *testCoordinator) addPartition(name string) {
+	h.topics[name] = catalogEntry{h.topics[name].id, h.topics[name].n + 1}
+	h.svc.TopicsChanged([]string{name}, false)
+	synctest.Wait()
+}
+
+func (h *testCoordinator) logStarts(partitions []ids.TopicPartition, done func([]ids.Offset)) {
+	out := make([]ids.Offset, len(partitions))
+	for i, tp := range partitions {
+		out[i] = h.starts[tp]
+	}
+	go done(out)
+}

@@ -4,6 +4,7 @@ import (
 	"github.com/gregorbroker/gregor/groupcoord/classic"
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
 	"github.com/gregorbroker/gregor/protocol/batch"
+	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
@@ -34,7 +35,7 @@ func (s *Service) JoinGroup(c Caller, req *kmsg.JoinGroupRequest, reply func(*km
 		if !sh.metadataFits(req.Protocols) {
 			return sh.refuseLargeMetadata(c, req, answer)
 		}
-		j := classic.JoinRequest{Req: req, ClientID: c.ClientID, Host: c.Host, Connection: c.Connection}
+		j := classic.JoinRequest{Req: req, ClientID: c.ClientID, Host: c.Host, Connection: c.Connection, MetadataOffset: ids.Offset(sh.image().Version())}
 		if req.MemberID == "" {
 			if err := sh.admitMember(c.Admit, req.Group, classic.MetadataBytes(req.Protocols)); err != nil {
 				return runtime.Outcome{Done: func(int64, error) { answer(joinFailed("", code(err))) }}

@@ -1,6 +1,7 @@
 package groupcoord
 
 import (
+	"github.com/gregorbroker/gregor/groupcoord/runtime"
 	"github.com/gregorbroker/gregor/protocol/frame"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -66,33 +67,63 @@ func asOneGroup(r *kmsg.OffsetFetchResponse, g *kmsg.OffsetFetchResponseGroup) {
 	}
 }
 
-// fetchGroup fetches the offsets of one group.
+// fetchGroup fetches the offsets of one group. If the group's subscription has just changed, its baselines are stored first.
 func (s *Service) fetchGroup(g *kmsg.OffsetFetchRequestGroup, req *kmsg.OffsetFetchRequest, done func(kmsg.OffsetFetchResponseGroup)) {
-	known, unknown := s.splitFetch(g, req.Version)
+	failed := func(err error) { done(fetchFailed(g, req.Version, fetchCode(err))) }
+	read := func(sh *shard, now int64) runtime.Outcome {
+		out, starts := sh.fetchOffsets(g, req, now)
+		return runtime.Outcome{Done: func(_ int64, err error) {
+			if err != nil {
+				failed(err)
+				return
+			}
+			starts.fill(s, func() { done(out) })
+		}}
+	}
+	s.do(g.Group, func(sh *shard, now int64) runtime.Outcome {
+		var records []runtime.Record
+		if g.Topics != nil {
+			records = sh.newPartitions.missing(g.Group)
+		}
+		if len(records) == 0 {
+			return read(sh, now)
+		}
+		return runtime.Outcome{Records: records, Split: true, Done: func(_ int64, err error) {
+			if err != nil {
+				failed(err)
+				return
+			}
+			s.do(g.Group, read, failed)
+		}}
+	}, failed)
+}
+
+// fetchOffsets returns the answer for one group, and the partitions in it that start at their first record.
+func (sh *shard) fetchOffsets(g *kmsg.OffsetFetchRequestGroup, req *kmsg.OffsetFetchRequest, now int64) (kmsg.OffsetFetchResponseGroup, firstOffsets) {
+	known, unknown := sh.s.splitFetch(g, req.Version)
 	memberID := ""
 	if g.MemberID != nil {
 		memberID = *g.MemberID
 	}
-	readGroup(s, g.Group,
-		func(sh *shard) kmsg.OffsetFetchResponseGroup {
-			_, committed := sh.find(g.Group)
-			if committed != nil {
-				if bad := committed.CheckFetch(memberID, g.MemberEpoch); bad != nil {
-					return fetchFailed(g, req.Version, bad.Code)
-				}
-			}
-			if sh.keeper.restores(g.Group) {
-				return fetchFailed(g, req.Version, kerr.CoordinatorLoadInProgress.Code)
-			}
-			out := sh.offsets.Fetch(known, committed != nil, req.RequireStable)
-			if known.Topics == nil && req.Version >= fetchByTopicID {
-				out.Topics = s.withIDs(out.Topics)
-			}
-			out.Topics = append(out.Topics, unknown...)
-			return out
-		},
-		func(err error) kmsg.OffsetFetchResponseGroup { return fetchFailed(g, req.Version, fetchCode(err)) },
-		done)
+	_, committed := sh.find(g.Group)
+	if committed != nil {
+		if bad := committed.CheckFetch(memberID, g.MemberEpoch); bad != nil {
+			return fetchFailed(g, req.Version, bad.Code), firstOffsets{}
+		}
+	}
+	image := sh.image()
+	if sh.keeper.restores(g.Group) || sh.newPartitions.awaitsMetadata(known, image, now) {
+		return fetchFailed(g, req.Version, kerr.CoordinatorLoadInProgress.Code), firstOffsets{}
+	}
+	out := sh.offsets.Fetch(known, committed != nil, req.RequireStable)
+	var starts firstOffsets
+	if known.Topics != nil {
+		starts = sh.newPartitions.findIn(&out, image)
+	} else if req.Version >= fetchByTopicID {
+		out.Topics = sh.s.withIDs(out.Topics)
+	}
+	out.Topics = append(out.Topics, unknown...)
+	return out, starts
 }
 
 // splitFetch sets the topic names or ids that the request version lacks, and returns the answers for

@@ -114,6 +114,9 @@ func TestRecordsEqualKafkas(t *testing.T) {
 		h.svc.Close()
 		for p := range int32(2) {
 			for _, r := range h.log.Records(p) {
+				if k, _ := records.ParseKey(r.Key); k.ApiKey() >= 10000 { // Kafka skips gregor's own types
+					continue
+				}
 				g, text := plain(t, r.Key, r.Value)
 				got[g] = append(got[g], text)
 			}

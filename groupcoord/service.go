@@ -63,8 +63,10 @@ type Options struct {
 	// LogEnds looks up the partitions of backlogs, on this or other brokers. It returns at once. Later,
 	// it calls the callback `done` on another goroutine, with one result for each backlog.
 	LogEnds func(backlogs []deliverystate.Backlog, done func([]LogEnd))
-	Clock   Clock
-	Logger  *zap.Logger
+	// LogStarts looks up the first offsets of partitions, and calls `done` like LogEnds. The offset is 0 if the leader does not answer.
+	LogStarts func(partitions []ids.TopicPartition, done func([]ids.Offset))
+	Clock     Clock
+	Logger    *zap.Logger
 	// NewUUID returns the random part of new member ids.
 	NewUUID func() string
 	// Tables count the groups and members. They may be nil.
@@ -116,6 +118,7 @@ type Service struct {
 	streamsConfig    streams.Config
 	streamsProtocol  func() bool
 	logEnds          func([]deliverystate.Backlog, func([]LogEnd))
+	logStarts        func([]ids.TopicPartition, func([]ids.Offset))
 	count            counters
 }
 
@@ -131,6 +134,7 @@ func New(o Options) *Service {
 	if s.streamsProtocol = o.Streams.Enabled; s.streamsProtocol == nil {
 		s.streamsProtocol = func() bool { return true }
 	}
+	s.logStarts = o.LogStarts
 	s.streamsConfig = s.cfg.streamsGroups(o.Streams.Settings)
 	s.count.rebalances = make([]atomic.Uint64, len(kindTable))
 	s.consumerConfig = s.cfg.consumers(o.Settings)

@@ -30,6 +30,9 @@ type testCoordinator struct {
 	// names, if not nil, is called for each topic name that is compared with a regular expression.
 	names func()
 	racks []string // store the partitions of each topic in turn
+
+	createdAt map[string]ids.Offset // see createTopic
+	starts    map[ids.TopicPartition]ids.Offset
 }
 
 // catalog contains topics by name. It implements Topics.
@@ -69,7 +72,7 @@ func newTestCoordinator(change func(*Config)) *testCoordinator {
 	}
 	var mu sync.Mutex
 	last := 0
-	h.svc = New(Options{Config: cfg, Log: h.log, Topics: h.topics, Image: h.image, Share: ShareOptions{States: h.states}, LogEnds: logEndsAt100, Clock: h.clock, Logger: zap.NewNop(), NewUUID: func() string {
+	h.svc = New(Options{Config: cfg, Log: h.log, Topics: h.topics, Image: h.image, Share: ShareOptions{States: h.states}, LogEnds: logEndsAt100, LogStarts: h.logStarts, Clock: h.clock, Logger: zap.NewNop(), NewUUID: func() string {
 		mu.Lock()
 		defer mu.Unlock()
 		last++
@@ -80,7 +83,9 @@ func newTestCoordinator(change func(*Config)) *testCoordinator {
 }
 
 // image returns the current topics.
-func (h *testCoordinator) image() modern.Image { return view{maps.Clone(h.topics), h.names, h.racks} }
+func (h *testCoordinator) image() modern.Image {
+	return datedView{view{maps.Clone(h.topics), h.names, h.racks}, h.createdAt}
+}
 
 // lead starts the coordinators of both partitions.
 func (h *testCoordinator) lead(epoch ids.LeaderEpoch) {

@@ -32,6 +32,7 @@ type shard struct {
 
 	offsets       *offsets.Store
 	keeper        offsetKeeper
+	newPartitions newPartitions
 	claims        claims.Table
 	settlements   settlements
 	loaded        bool
@@ -47,6 +48,7 @@ func newShard(partition int32, s *Service, image func() modern.Image) *shard {
 		s: s, partition: partition, cfg: &s.cfg, logger: s.logger, count: &s.count, image: image, offsets: offsets.New(),
 	}
 	sh.keeper = offsetKeeper{store: sh.offsets, topics: s.topics, hasOffsets: func(id string) bool { return sh.share.Get(id) == nil }}
+	sh.newPartitions.sh = sh
 	for _, row := range kindTable {
 		k := row.create(sh)
 		sh.kinds = append(sh.kinds, k)
@@ -88,7 +90,16 @@ func (s *shard) Replay(e runtime.Entry, loading bool) error {
 	if err != nil {
 		return err
 	}
+	if !loading {
+		defer s.newPartitions.replayed(key, value)
+	}
 	switch k := key.(type) {
+	case *records.TopicBaselineKey:
+		v, _ := value.(*records.TopicBaselineValue)
+		s.newPartitions.Replay(k, v)
+	case *records.OldestMemberKey:
+		v, _ := value.(*records.OldestMemberValue)
+		s.newPartitions.ReplayOldestMember(k.GroupID, v)
 	case *records.OffsetCommitKey:
 		v, _ := value.(*records.OffsetCommitValue)
 		s.replayOffset(k, v, e)
@@ -195,6 +206,7 @@ func (s *shard) Loaded(now int64) runtime.Outcome {
 		k.Loaded(s.context(now))
 	}
 	s.loaded = true
+	s.newPartitions.loaded(now)
 	s.settleSoon(s.claims.Unsettled())
 	out := s.classic.outcome(s.classic.Loaded(now), nil)
 	out.Records = append(out.Records, s.keeper.keepMissed()...) // before the first request
@@ -209,6 +221,7 @@ func (s *shard) Deadline() (int64, bool) {
 	}
 	d.add(s.settlements.due.at, s.settlements.due.set)
 	d.add(s.keeper.due.at, s.keeper.due.set)
+	d.add(s.newPartitions.deadline())
 	d.add(s.nextSweep())
 	return d.at, d.set
 }
@@ -238,6 +251,9 @@ func (s *shard) Expire(now int64) runtime.Outcome {
 	if d := s.keeper.due; d.set && d.at <= now {
 		return s.keeper.expire(now)
 	}
+	if at, ok := s.newPartitions.deadline(); ok && at <= now {
+		return s.newPartitions.expire(now)
+	}
 	return s.sweepStep(now)
 }
 
@@ -248,6 +264,7 @@ func (s *shard) ShiftDeadlines(ms int64) {
 	}
 	s.settlements.shift(ms)
 	s.keeper.due.at += ms
+	s.newPartitions.shift(ms)
 	s.sweep.next += ms
 }
 

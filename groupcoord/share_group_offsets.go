@@ -123,7 +123,9 @@ func (s *Service) deletedTopics(partitions []ids.TopicIDPartition, errs []*kerr.
 // finishDeletion records in the group that the states of these topics are deleted.
 func (s *Service) finishDeletion(group string, topics []ids.TopicID, done func(error)) {
 	s.do(group, func(sh *shard, _ int64) runtime.Outcome {
-		return sh.share.outcome(sh.share.StatesDeleted(group, topics), func(_ int64, err error) { done(err) })
+		o := sh.share.outcome(sh.share.StatesDeleted(group, topics), func(_ int64, err error) { done(err) })
+		o.Records = append(sh.newPartitions.statesDeleted(group, topics), o.Records...)
+		return o
 	}, done)
 }
 

@@ -18,7 +18,9 @@ type shareGroups struct {
 }
 
 func newShareGroups(sh *shard) groupKind {
-	gs := sharemembers.New(sh.cfg.shareGroups(sh.s.share.Settings))
+	cfg := sh.cfg.shareGroups(sh.s.share.Settings)
+	cfg.Baselines = &sh.newPartitions.Table
+	gs := sharemembers.New(cfg)
 	sh.share = &shareGroups{gs, modernGroups[*sharemembers.Group]{sh, gs, "share group "}}
 	return sh.share
 }

@@ -122,8 +122,8 @@ func (q leaderQueries) setCounts(counts []backlog.Result) {
 	}
 }
 
-// latestOffsetsRequest returns a request for the high watermarks of partitions.
-func latestOffsetsRequest(partitions []ids.TopicPartition) *kmsg.ListOffsetsRequest {
+// listOffsetsRequest returns a request for the offsets of partitions at one timestamp, such as replica.Latest.
+func listOffsetsRequest(partitions []ids.TopicPartition, timestamp int64) *kmsg.ListOffsetsRequest {
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.Version = listOffsetsVersion
 	named := map[ids.TopicPartition]bool{} // several groups may read a partition, but a request may name it only once
@@ -138,7 +138,7 @@ func latestOffsetsRequest(partitions []ids.TopicPartition) *kmsg.ListOffsetsRequ
 			req.Topics = append(req.Topics, kmsg.ListOffsetsRequestTopic{Topic: tp.Topic})
 		}
 		t, p := &req.Topics[topics[tp.Topic]], kmsg.NewListOffsetsRequestTopicPartition()
-		p.Partition, p.Timestamp = tp.Partition, replica.Latest
+		p.Partition, p.Timestamp = tp.Partition, timestamp
 		t.Partitions = append(t.Partitions, p)
 	}
 	return req
@@ -146,7 +146,7 @@ func latestOffsetsRequest(partitions []ids.TopicPartition) *kmsg.ListOffsetsRequ
 
 // request sets the results for partitions that another broker leads.
 func (l *logEnds) request(ctx context.Context, leader ids.NodeID, q leaderQueries) {
-	req := latestOffsetsRequest(q.partitions)
+	req := listOffsetsRequest(q.partitions, replica.Latest)
 	backlog.QueriesTag.Set(&req.UnknownTags, q.queries)
 	answer, err := l.peers.do(ctx, leader, req)
 	if err != nil {

@@ -31,7 +31,7 @@ func asTopic(t *image.Topic) (modern.Topic, bool) {
 	if t == nil {
 		return modern.Topic{}, false
 	}
-	return modern.Topic{Name: t.Name, ID: t.ID, Partitions: int32(len(t.Partitions))}, true
+	return modern.Topic{Name: t.Name, ID: t.ID, Partitions: int32(len(t.Partitions)), CreatedAt: t.CreatedAt}, true
 }
 
 // Racks implements modern.Image.

@@ -61,7 +61,7 @@ func (l *logEnds) highWatermarks(ctx context.Context, leader ids.NodeID, list []
 		}
 		return found
 	}
-	resp, err := l.peers.do(ctx, leader, latestOffsetsRequest(list))
+	resp, err := l.peers.do(ctx, leader, listOffsetsRequest(list, replica.Latest))
 	if err != nil {
 		return nil
 	}

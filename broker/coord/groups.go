@@ -77,6 +77,9 @@ func NewGroups(o GroupOptions) *Groups {
 		LogEnds: func(list []deliverystate.Backlog, done func([]groupcoord.LogEnd)) {
 			go func() { done(g.LogEnds(list, timeout)) }()
 		},
+		LogStarts: func(partitions []ids.TopicPartition, done func([]ids.Offset)) {
+			go func() { done(logStarts{o.Broker, g.peers}.lookUp(partitions)) }()
+		},
 		Streams: streams,
 		Clock:   runtime.SystemClock{Wall: o.Now, Expiry: o.ExpiryTime},
 		Logger:  o.Logger,

@@ -137,7 +137,11 @@ func (e *Env) createTopic(d *Decision, rules *topicRules, t *kmsg.CreateTopicsRe
 	if id.IsZero() {
 		id = ids.TopicID(e.newID())
 	}
-	d.add(&records.TopicRecord{Name: t.Topic, TopicID: id}, 0)
+	createdAt := e.NextOffset
+	if !identity.ID.IsZero() || strings.TrimSpace(overrides[prop.GregorMirrorSource.Name()]) != "" {
+		createdAt = ids.NoOffset
+	}
+	d.add(&records.TopicRecord{Name: t.Topic, TopicID: id, CreatedAt: createdAt}, 0)
 	for _, name := range sortedNames(overrides) {
 		value := overrides[name]
 		d.add(&records.ConfigRecord{ResourceType: image.TopicResource, ResourceName: t.Topic, Name: name, Value: &value}, 0)

@@ -55,7 +55,7 @@ func TestRestoredTopicKeepsItsIdentity(t *testing.T) {
 			e.apply(t, d)
 		}
 	}
-	if got := e.Image.Topics.ByID(old.ID); got.Name != "restored" || got.Partition(0).LeaderEpoch != 7 || got.Partition(1).LeaderEpoch != 7 {
+	if got := e.Image.Topics.ByID(old.ID); got.Name != "restored" || got.CreatedAt != ids.NoOffset || got.Partition(0).LeaderEpoch != 7 || got.Partition(1).LeaderEpoch != 7 {
 		t.Errorf("%+v, partition 1: %+v", got, got.Partition(1))
 	}
 }

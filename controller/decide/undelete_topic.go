@@ -80,7 +80,7 @@ func (e deletedTopics) undeleteTopic(d *Decision, tags *kmsg.Tags, result *kmsg.
 	if err := e.charge(len(partitions)); err != nil {
 		return err
 	}
-	d.add(&records.TopicRecord{Name: name, TopicID: t.ID}, 0)
+	d.add(&records.TopicRecord{Name: name, TopicID: t.ID, CreatedAt: ids.NoOffset}, 0)
 	for _, key := range sortedNames(settings) {
 		d.add(&records.ConfigRecord{ResourceType: image.TopicResource, ResourceName: name, Name: key, Value: new(settings[key])}, 0)
 	}

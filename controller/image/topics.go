@@ -59,6 +59,9 @@ type Topic struct {
 	Name       string
 	ID         ids.TopicID
 	Partitions []*Partition
+	// CreatedAt is the offset of the metadata log at the topic's creation. It is ids.NoOffset if the topic has records from
+	// before its creation: it is undeleted, restored or mirrored. It is 0 if the controller or a snapshot has left it out.
+	CreatedAt ids.Offset
 }
 
 // Internal reports whether the topic stores the state of a coordinator.

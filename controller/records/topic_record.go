@@ -13,12 +13,26 @@ import (
 type TopicRecord struct {
 	Name    string
 	TopicID ids.TopicID
+	// See image.Topic.CreatedAt. Only gregor has this field.
+	CreatedAt ids.Offset // tag 10000
 }
 
-func (v *TopicRecord) appendTo(dst []byte, _ int16) []byte {
+func (v *TopicRecord) appendTo(dst []byte, version int16) []byte {
 	dst = wire.AppendCompactString(dst, v.Name)
 	dst = append(dst, v.TopicID[:]...)
-	dst = append(dst, 0) // no tagged fields
+	dst = v.appendTags(dst, version)
+	return dst
+}
+
+func (v *TopicRecord) appendTags(dst []byte, _ int16) []byte {
+	count := len(dst) // position of the tag count, which is one byte because there are fewer than 128 tags
+	dst = append(dst, 0)
+	if v.CreatedAt != 0 {
+		dst[count]++
+		dst = wire.AppendTag(dst, 10000, func(dst []byte) []byte {
+			return wire.AppendInt64(dst, int64(v.CreatedAt))
+		})
+	}
 	return dst
 }
 
@@ -26,7 +40,15 @@ func (v *TopicRecord) read(r *wire.Reader, _ int16) {
 	*v = TopicRecord{}
 	v.Name = r.String(true)
 	v.TopicID = ids.TopicID(r.UUID())
-	r.Tags(nil)
+	r.Tags(func(tag uint32, r *wire.Reader) bool {
+		switch {
+		case tag == 10000:
+			v.CreatedAt = ids.Offset(r.Int64())
+		default:
+			return false
+		}
+		return true
+	})
 }
 
 // ApiKey returns the number of the record type, 2.

@@ -5,6 +5,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
 // JoinRequest is one JoinGroup request.
@@ -14,6 +16,8 @@ type JoinRequest struct {
 	ClientID   string
 	Host       string
 	Connection uint32 // later connections have higher numbers
+	// MetadataOffset is the version of the current metadata image.
+	MetadataOffset ids.Offset
 	// Suffix is a new random UUID. If the coordinator has to create a member id, the id ends with this
 	// UUID.
 	Suffix string
@@ -234,7 +238,7 @@ func (gs *Groups) addMember(g *Group, id string, j *JoinRequest, now int64, e *E
 	m := &Member{
 		ID: id, InstanceID: j.Req.InstanceID, ClientID: j.ClientID, Host: j.Host,
 		RebalanceTimeout: j.Req.RebalanceTimeoutMillis, SessionTimeout: j.Req.SessionTimeoutMillis,
-		Protocols: j.Req.Protocols, isNew: true, Assignment: []byte{}, joinedOn: j.Connection,
+		Protocols: j.Req.Protocols, isNew: true, Assignment: []byte{}, joinedOn: j.Connection, joinedAt: j.MetadataOffset,
 	}
 	if g.state == PreparingRebalance && g.previous == Empty {
 		g.delay.newMember = true

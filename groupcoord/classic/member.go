@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"github.com/gregorbroker/gregor/groupcoord/timer"
+	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -22,15 +23,16 @@ type Member struct {
 	Protocols        []kmsg.JoinGroupRequestProtocol
 	Assignment       []byte // set when the assignment of the current generation is stored
 
-	heldJoin     Ticket // waiting JoinGroup
-	heldSync     Ticket // waiting SyncGroup
-	isNew        bool   // its first JoinGroup is not answered yet; the member may expire although this request waits
-	loaded       bool   // has not joined at this coordinator, so Protocols contains only the selected one
-	unsynced     bool   // has not sent SyncGroup in this generation
-	joinedOn     uint32 // the connection of the JoinGroup that has created the member id
-	refusedOn    uint32 // an older connection whose JoinGroup was taken for a late copy
-	isRecorded   bool   // the group's last record has the member, at recordIndex
-	isRenamed    bool   // that record has another id of this static member
+	heldJoin     Ticket     // waiting JoinGroup
+	heldSync     Ticket     // waiting SyncGroup
+	isNew        bool       // its first JoinGroup is not answered yet; the member may expire although this request waits
+	loaded       bool       // has not joined at this coordinator, so Protocols contains only the selected one
+	unsynced     bool       // has not sent SyncGroup in this generation
+	joinedOn     uint32     // the connection of the JoinGroup that has created the member id
+	joinedAt     ids.Offset // JoinRequest.MetadataOffset of that request; 0 for a loaded member
+	refusedOn    uint32     // an older connection whose JoinGroup was taken for a late copy
+	isRecorded   bool       // the group's last record has the member, at recordIndex
+	isRenamed    bool       // that record has another id of this static member
 	recordIndex  int32
 	sessionTimer timer.Timer[timerTarget]
 

@@ -37,7 +37,7 @@ func (gs *Groups) replaceStatic(g *Group, old *Member, id string, j *JoinRequest
 		skipAssignment: j.Req.Version >= versionSkipAssignment,
 	}
 	m := gs.swap(g, old, id, now, e)
-	swap.member, m.joinedOn = m, j.Connection
+	swap.member, m.joinedOn, m.joinedAt = m, j.Connection, j.MetadataOffset
 	g.update(m, j.Req, j.Ticket)
 	reason := "static member " + id + " replaced " + swap.oldID + "; client reason: " + j.reason()
 	switch g.state {

@@ -81,6 +81,7 @@ func (s *MemberState) equal(o *MemberState) bool {
 // Member is one member of a group.
 type Member struct {
 	modern.Member
+	joinedAt ids.Offset // the version of the metadata image when the member joined; 0: unknown
 	MemberMetadata
 	MemberState
 

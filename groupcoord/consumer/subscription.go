@@ -1,8 +1,11 @@
 package consumer
 
 import (
+	"iter"
+	"maps"
 	"slices"
 
+	"github.com/gregorbroker/gregor/groupcoord/baseline"
 	"github.com/gregorbroker/gregor/groupcoord/modern"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
@@ -19,6 +22,40 @@ func (g *Group) subscriptionOf(m *MemberMetadata) subscription {
 }
 
 func (s subscription) has(topic string) bool { return s.named.Has(topic) || s.matched.Has(topic) }
+
+// SubscribedTopics returns the topics that the members name or match, in order.
+func (g *Group) SubscribedTopics() []string {
+	all := slices.Collect(maps.Keys(g.names))
+	for _, r := range g.resolved {
+		all = append(all, r.topics.Names()...)
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
+// Subscribers yields the members.
+func (g *Group) Subscribers() iter.Seq[baseline.Member] {
+	return func(yield func(baseline.Member) bool) {
+		for _, m := range g.List {
+			topics := func() []string {
+				s := g.subscriptionOf(&m.MemberMetadata)
+				return slices.Concat(s.named.Names(), s.matched.Names())
+			}
+			if !yield(baseline.Member{JoinedAt: m.joinedAt, Topics: topics}) {
+				return
+			}
+		}
+	}
+}
+
+// MemberWritten must be called after this coordinator has written and replayed a member's metadata. `at` is the version of
+// the current metadata image. A member without an epoch has just joined. A classic member may instead come from a
+// converted group, so its time remains unknown.
+func (gs *Groups) MemberWritten(group, member string, at ids.Offset) {
+	if m := gs.Get(group).Member(member); m.Epoch == modern.EpochJoin && m.Classic == nil {
+		m.joinedAt = at
+	}
+}
 
 // topicIDs returns the ids of the topics that exist, in order.
 func (s subscription) topicIDs(image modern.Image) []ids.TopicID {

@@ -7,6 +7,9 @@ type Topic struct {
 	Name       string
 	ID         ids.TopicID
 	Partitions int32
+	// CreatedAt is the first Version that may contain the topic, or 0 if that is unknown. It is ids.NoOffset if the topic has
+	// records from before its creation: it is undeleted, restored or mirrored.
+	CreatedAt ids.Offset
 }
 
 // Image is the cluster metadata at one point in time. It is immutable and safe for

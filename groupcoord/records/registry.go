@@ -57,6 +57,10 @@ func newKey(key int16) Record {
 		return new(RetiredShareEpochKey)
 	case 10003:
 		return new(GroupAmendmentKey)
+	case 10004:
+		return new(TopicBaselineKey)
+	case 10005:
+		return new(OldestMemberKey)
 	}
 	return nil
 }
@@ -116,6 +120,10 @@ func newValue(key int16) Record {
 		return new(RetiredShareEpochValue)
 	case 10003:
 		return new(GroupAmendmentValue)
+	case 10004:
+		return new(TopicBaselineValue)
+	case 10005:
+		return new(OldestMemberValue)
 	}
 	return nil
 }

@@ -1,6 +1,7 @@
 package sharemembers
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/gregorbroker/gregor/groupcoord/assignor"
@@ -61,6 +62,9 @@ func (g *Group) State() string {
 
 // Subscribed reports whether a member subscribes to the topic.
 func (g *Group) Subscribed(topic string) bool { return g.names[topic] > 0 }
+
+// SubscribedTopics returns the topics that the members subscribe to, in order.
+func (g *Group) SubscribedTopics() []string { return slices.Sorted(maps.Keys(g.names)) }
 
 func (g *Group) wantedOverlap() assignor.Overlap {
 	return assignor.Overlap(g.Settings().HasQueueOptions)

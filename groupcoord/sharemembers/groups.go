@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/gregorbroker/gregor/groupcoord/assignor"
+	"github.com/gregorbroker/gregor/groupcoord/baseline"
 	"github.com/gregorbroker/gregor/groupcoord/modern"
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -18,6 +19,8 @@ type Config struct {
 	RebalanceInterval int32
 	// Settings returns the current settings of a group.
 	Settings func(group string) modern.Settings
+	// Baselines say which partitions are new to a group. It may be nil.
+	Baselines *baseline.Table
 }
 
 // Decision is the result of a call, see modern.Decision. After the records are committed, the caller

@@ -186,21 +186,36 @@ func (c *change) initializeStates(to goal) {
 	}
 	offsets := make([]ids.Offset, len(missing))
 	for i, tp := range missing {
-		offsets[i] = c.g.states.firstOffset(tp)
+		offsets[i] = c.firstOffset(tp)
 	}
 	c.beginInitialization(&Initialization{Group: c.g.ID, Epoch: to.groupEpoch, Partitions: missing, Offsets: offsets})
 }
 
 // firstOffset returns the start offset for a partition without a state. A partition that was added to
 // a topic of the group starts at its beginning, because all its records are newer than the subscription
-// (KAFKA-20742).
-func (s *partitionStates) firstOffset(tp ids.TopicIDPartition) ids.Offset {
+// (KAFKA-20742). So does a new topic, unless the group has a setting for it.
+func (c *change) firstOffset(tp ids.TopicIDPartition) ids.Offset {
+	s := &c.g.states
 	_, reads := s.initialized[tp.Topic]
 	_, begins := s.initializing[tp.Topic]
 	if reads || begins && !s.initializing.has(tp.Topic, tp.Partition) {
 		return 0
 	}
+	t, _ := c.ctx.Image.TopicByID(tp.Topic)
+	if b := c.g.groups.cfg.Baselines; b != nil && !c.g.Settings().HasOffsetReset && b.IsNew(c.g.ID, t, tp.Partition) {
+		return 0
+	}
 	return ids.NoOffset
+}
+
+// IsInitialized reports whether the group has a start offset in a partition.
+func (g *Group) IsInitialized(topic ids.TopicID, partition int32) bool {
+	return g.states.initialized.has(topic, partition)
+}
+
+// HasStatesIn reports whether the group has a start offset in any partition of a topic.
+func (g *Group) HasStatesIn(topic ids.TopicID) bool {
+	return len(g.states.initialized[topic].partitions) > 0
 }
 
 // beginInitialization writes a record with the partitions that are about to be initialized. If an

@@ -1,6 +1,9 @@
 package streams
 
 import (
+	"maps"
+	"slices"
+
 	"github.com/gregorbroker/gregor/groupcoord/offsets"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
@@ -62,6 +65,14 @@ func (g *Group) CheckOffsetDelete() *kerr.Error { return nil }
 func (g *Group) Subscribed(topic string) bool {
 	_, read := g.topology.readBy[topic]
 	return read && !g.IsEmpty()
+}
+
+// SubscribedTopics returns the source and repartition topics of a group with members, in order.
+func (g *Group) SubscribedTopics() []string {
+	if g.IsEmpty() {
+		return nil
+	}
+	return slices.Sorted(maps.Keys(g.topology.readBy))
 }
 
 // Retention returns the rule by which the group's offsets expire.

@@ -1,0 +1,459 @@
+package groupcoord
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"pgregory.net/rapid"
+
+	"github.com/gregorbroker/gregor/groupcoord/baseline"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
+	"github.com/gregorbroker/gregor/protocol/ids"
+)
+
+// The ways in which a subscriber names its topics. The patterns match the names that begin with "t".
+const (
+	classicNames    = "classic, names"
+	classicPattern  = "classic, the client's pattern"
+	consumerNames   = "consumer, names"
+	consumerPattern = "consumer, the client's pattern"
+	consumerRegex   = "consumer, the broker's regular expression"
+	streamsSources  = "streams"
+)
+
+var (
+	consumerStyles   = []string{classicNames, classicPattern, consumerNames, consumerPattern, consumerRegex}
+	subscriberStyles = append([]string{streamsSources}, consumerStyles...)
+)
+
+// subscriber is the only member of group g. It has the topics t, t1 and t2, some of which may not exist.
+type subscriber struct {
+	t     interface{ Fatalf(string, ...any) }
+	h     *testCoordinator
+	style string
+	extra []string // further topics that it names
+
+	id         string // "" while it is stopped
+	epoch      int32
+	starts     int
+	assignment []byte // that it gives itself in a classic group
+	leader     ids.LeaderEpoch
+}
+
+func newSubscriber(t interface{ Fatalf(string, ...any) }, style string) *subscriber {
+	h := newTestCoordinator(func(c *Config) {
+		const week = 7 * 24 * 3600_000 // no session ends while a test waits
+		c.InitialRebalanceDelay, c.GroupMaxSessionTimeout = 0, week
+		c.ConsumerSessionTimeout, c.ShareSessionTimeout = week, week
+	})
+	h.lead(1)
+	return &subscriber{t: t, h: h, style: style, leader: 1}
+}
+
+func (s *subscriber) must(what string, code int16) {
+	if code != 0 {
+		s.t.Fatalf("%s: %v", what, kerr.ErrorForCode(code))
+	}
+}
+
+func (s *subscriber) topics() []string {
+	names := []string{"t", "t1", "t2"}
+	if strings.Contains(s.style, "pattern") {
+		names = slices.DeleteFunc(names, func(name string) bool { return s.h.topics[name].n == 0 })
+	}
+	return append(names, s.extra...)
+}
+
+// join starts the subscriber, or repeats its subscription after it has refreshed its metadata.
+func (s *subscriber) join() {
+	switch {
+	case strings.HasPrefix(s.style, "classic"):
+		s.joinClassic()
+	case s.style == streamsSources:
+		s.beatStreams(0)
+	default:
+		s.beatConsumer(s.epoch)
+		s.h.wait(11_000) // regular expressions are matched after a pause
+		s.beatConsumer(s.epoch)
+	}
+}
+
+func (s *subscriber) joinClassic() {
+	req := kmsg.NewPtrJoinGroupRequest()
+	req.Version, req.Group, req.MemberID, req.ProtocolType = 3, "g", s.id, "consumer"
+	req.SessionTimeoutMillis, req.RebalanceTimeoutMillis = s.h.svc.cfg.GroupMaxSessionTimeout, 1000
+	req.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: (&kmsg.ConsumerMemberMetadata{Topics: s.topics()}).AppendTo(nil)}}
+	var joined *kmsg.JoinGroupResponse
+	s.h.svc.JoinGroup(Caller{}, req, func(r *kmsg.JoinGroupResponse) { joined = r })
+	synctest.Wait()
+	s.h.wait(1)
+	s.must("join", joined.ErrorCode)
+	s.id, s.epoch = joined.MemberID, joined.Generation
+	s.must("sync", ask(s.h.svc.SyncGroup, &kmsg.SyncGroupRequest{Group: "g", MemberID: s.id, Generation: s.epoch,
+		GroupAssignment: []kmsg.SyncGroupRequestGroupAssignment{{MemberID: s.id, MemberAssignment: s.assignment}}}).ErrorCode)
+}
+
+func (s *subscriber) memberID() string {
+	if s.id == "" {
+		s.starts++
+		s.id = memberID(s.starts)
+	}
+	return s.id
+}
+
+func (s *subscriber) beatConsumer(epoch int32) {
+	req := kmsg.NewPtrConsumerGroupHeartbeatRequest()
+	req.Version, req.Group, req.MemberID, req.MemberEpoch, req.RebalanceTimeoutMillis = 1, "g", s.memberID(), epoch, 30_000
+	req.SubscribedTopicNames, req.Topics = s.topics(), []kmsg.ConsumerGroupHeartbeatRequestTopic{}
+	if s.style == consumerRegex {
+		req.SubscribedTopicNames, req.SubscribedTopicRegex = append([]string{}, s.extra...), new("t.*")
+	}
+	r := ask(func(r *kmsg.ConsumerGroupHeartbeatRequest, reply func(*kmsg.ConsumerGroupHeartbeatResponse)) {
+		s.h.svc.ConsumerGroupHeartbeat(Caller{}, r, reply)
+	}, req)
+	s.must("heartbeat", r.ErrorCode)
+	s.epoch = r.MemberEpoch
+}
+
+func (s *subscriber) beatStreams(epoch int32) {
+	req := kmsg.NewPtrStreamsGroupHeartbeatRequest()
+	req.Group, req.MemberID, req.MemberEpoch = "g", s.memberID(), epoch
+	if epoch == 0 {
+		req.RebalanceTimeoutMillis, req.ProcessID = 30_000, new("p")
+		req.ActiveTasks, req.StandbyTasks, req.WarmupTasks = []kmsg.TaskIDs{}, []kmsg.TaskIDs{}, []kmsg.TaskIDs{}
+		req.Topology = &kmsg.StreamsGroupHeartbeatRequestTopology{Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{
+			{SubtopologyID: "0", SourceTopics: s.topics()}}}
+	}
+	var code int16
+	s.h.svc.StreamsGroupHeartbeat(Caller{}, req, func(r *kmsg.StreamsGroupHeartbeatResponse, _ []kmsg.CreateTopicsRequestTopic) { code = r.ErrorCode })
+	synctest.Wait()
+	s.must("heartbeat", code)
+}
+
+func (s *subscriber) stop() {
+	switch {
+	case strings.HasPrefix(s.style, "classic"):
+		s.must("leave", ask(s.h.svc.LeaveGroup, &kmsg.LeaveGroupRequest{Group: "g", MemberID: s.id}).ErrorCode)
+	case s.style == streamsSources:
+		s.beatStreams(-1)
+	default:
+		s.beatConsumer(-1)
+	}
+	s.id, s.epoch = "", 0
+}
+
+// failOver replaces the coordinator. `meanwhile` runs while there is none.
+func (s *subscriber) failOver(meanwhile func()) {
+	s.h.resign()
+	s.h.log.Compact(s.h.svc.PartitionOf("g"), nil)
+	meanwhile()
+	s.leader++
+	s.h.lead(s.leader)
+}
+
+// commit stops the subscriber, because a commit without a member id needs an empty group.
+func (s *subscriber) commit(topic string, partition int32, offset int64) {
+	if s.id != "" {
+		s.stop()
+	}
+	req := commitOf("g", topic, 8, offset)
+	req.Topics[0].Partitions[0].Partition = partition
+	s.must("commit", ask(s.h.svc.OffsetCommit, req).Topics[0].Partitions[0].ErrorCode)
+}
+
+// offsets returns what OffsetFetch answers for all partitions of a topic.
+func (s *subscriber) offsets(topic string) (out []int64) {
+	var partitions []int32
+	for p := range s.h.topics[topic].n {
+		partitions = append(partitions, p)
+	}
+	g := ask(s.h.svc.OffsetFetch, fetchOf("g", 8, topic, partitions...)).Groups[0]
+	s.must("fetch", g.ErrorCode)
+	for _, p := range g.Topics[0].Partitions {
+		s.must("fetch", p.ErrorCode)
+		out = append(out, p.Offset)
+	}
+	return out
+}
+
+func (s *subscriber) want(topic string, want ...int64) {
+	if got := s.offsets(topic); !slices.Equal(got, want) {
+		s.t.Fatalf("the offsets of %s are %v, want %v", topic, got, want)
+	}
+}
+
+// idle lets some reviews of the baselines pass.
+func (s *subscriber) idle(ms int64) {
+	for ; ms > 0; ms -= baselineReviewMs {
+		s.h.wait(baselineReviewMs)
+	}
+}
+
+// withSubscriber runs a test for each style, with a subscriber that has joined. Topic t has four partitions.
+func withSubscriber(t *testing.T, styles []string, test func(*testing.T, *subscriber)) {
+	for _, style := range styles {
+		t.Run(style, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := newSubscriber(t, style)
+				defer s.h.close()
+				s.join()
+				test(t, s)
+			})
+		})
+	}
+}
+
+// A model says where each partition must start: at the last commit, at the first record if the partition is new, and
+// otherwise by auto.offset.reset. The changes happen while the coordinator runs or is being replaced.
+func TestGroupSkipsNoRecordOfANewPartition(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		rapid.Check(struct{ testing.TB }{t}, func(rt *rapid.T) {
+			s := newSubscriber(rt, rapid.SampledFrom(subscriberStyles).Draw(rt, "style"))
+			defer s.h.close()
+			s.h.starts = map[ids.TopicPartition]ids.Offset{}
+			s.join()
+			const isNew, isOld = -2, -1
+			model := map[string][]int64{"t": {isOld, isOld, isOld, isOld}}
+			anyTopic := func() string { return rapid.SampledFrom(slices.Sorted(maps.Keys(model))).Draw(rt, "topic") }
+			change := func() {
+				name := rapid.SampledFrom([]string{"t", "t1", "t2"}).Draw(rt, "changed")
+				if model[name] == nil || rapid.IntRange(0, 3).Draw(rt, "recreate") == 0 {
+					s.h.createTopic(name, 2)
+					model[name] = []int64{isNew, isNew}
+					return
+				}
+				s.h.addPartition(name)
+				model[name] = append(model[name], isNew)
+			}
+			for step := range int64(rapid.IntRange(1, 20).Draw(rt, "steps")) {
+				switch rapid.IntRange(0, 5).Draw(rt, "op") {
+				case 0:
+					change()
+				case 1:
+					s.failOver(change)
+				case 2:
+					change()
+					s.failOver(func() {})
+				case 3:
+					s.stop()
+					name := anyTopic()
+					s.h.addPartition(name)
+					model[name] = append(model[name], isNew)
+				case 4:
+					name := anyTopic()
+					p := rapid.IntRange(0, len(model[name])-1).Draw(rt, "partition")
+					s.commit(name, int32(p), 100+step)
+					model[name][p] = 100 + step
+				case 5: // retention deletes the first records
+					name := anyTopic()
+					s.h.starts[ids.TopicPartition{Topic: name, Partition: int32(len(model[name]) - 1)}]++
+				}
+				s.join()
+				for name, want := range model {
+					want = slices.Clone(want)
+					for p := range want {
+						if want[p] == isNew {
+							want[p] = int64(s.h.starts[ids.TopicPartition{Topic: name, Partition: int32(p)}])
+						}
+					}
+					s.want(name, want...)
+				}
+			}
+		})
+	})
+}
+
+func TestNewSubscriptionToAnExistingTopicHasNoOffsets(t *testing.T) {
+	withSubscriber(t, consumerStyles, func(_ *testing.T, s *subscriber) {
+		s.h.createTopic("young", 1)
+		s.h.addPartition("u")
+		s.extra = []string{"u"} // older than the member
+		s.join()
+		s.want("u", -1, -1)
+		s.stop()
+		s.extra = []string{"young"} // younger than the group, but older than the member
+		s.join()
+		s.want("young", -1)
+	})
+}
+
+func TestStoppedGroupKeepsANewPartitionWhileItHasOffsets(t *testing.T) {
+	withSubscriber(t, subscriberStyles, func(_ *testing.T, s *subscriber) {
+		s.commit("t", 0, 7)
+		s.h.addPartition("t")
+		s.idle(3 * baseline.GraceMs)
+		s.failOver(func() {})
+		s.join()
+		s.want("t", 7, -1, -1, -1, 0)
+	})
+}
+
+// A consumer that never commits must not read the partition again at each start.
+func TestPartitionStopsBeingNewWithoutCommits(t *testing.T) {
+	withSubscriber(t, consumerStyles, func(_ *testing.T, s *subscriber) {
+		s.h.addPartition("t")
+		s.idle(baseline.GraceMs)
+		s.want("t", -1, -1, -1, -1, 0)
+		s.idle(3 * baselineReviewMs)
+		s.want("t", -1, -1, -1, -1, -1)
+	})
+}
+
+func TestNewPartitionOutlivesAGroupThatExpiresInARestart(t *testing.T) {
+	withSubscriber(t, subscriberStyles, func(_ *testing.T, s *subscriber) {
+		s.h.addPartition("t")
+		s.stop()
+		s.idle(2 * baselineReviewMs)
+		s.join()
+		s.want("t", -1, -1, -1, -1, 0)
+	})
+}
+
+func TestBaselinesOfAnAbandonedGroupAreDeleted(t *testing.T) {
+	withSubscriber(t, subscriberStyles, func(t *testing.T, s *subscriber) {
+		s.h.addPartition("t")
+		s.stop()
+		s.idle(2 * baseline.GraceMs)
+		readGroup(s.h.svc, "g", func(sh *shard) bool { return sh.newPartitions.IsEmpty() && sh.newPartitions.Bytes() == 0 },
+			func(error) bool { return false }, func(empty bool) {
+				if !empty {
+					t.Error("the table is not empty")
+				}
+			})
+		synctest.Wait()
+	})
+}
+
+func TestDeletedOffsetsOfNewPartitionsStayDeleted(t *testing.T) {
+	withSubscriber(t, []string{classicNames, consumerNames}, func(_ *testing.T, s *subscriber) {
+		deleteOffset := func(partition int32) {
+			r := ask(s.h.svc.OffsetDelete, &kmsg.OffsetDeleteRequest{Group: "g", Topics: []kmsg.OffsetDeleteRequestTopic{
+				{Topic: "t", Partitions: []kmsg.OffsetDeleteRequestTopicPartition{{Partition: partition}}}}})
+			s.must("delete", r.ErrorCode|r.Topics[0].Partitions[0].ErrorCode)
+		}
+		s.commit("t", 0, 7)
+		for range 3 {
+			s.h.addPartition("t")
+		}
+		s.commit("t", 4, 8)
+		deleteOffset(4)
+		deleteOffset(5)
+		s.want("t", 7, -1, -1, -1, -1, -1, 0)
+		deleteOffset(0)
+		s.join()
+		s.want("t", -1, -1, -1, -1, -1, -1, -1)
+
+		s.h.addPartition("t")
+		s.stop()
+		s.must("delete", ask(s.h.svc.DeleteGroups, &kmsg.DeleteGroupsRequest{Groups: []string{"g"}}).Groups[0].ErrorCode)
+		s.join()
+		s.want("t", slices.Repeat([]int64{-1}, 8)...)
+	})
+}
+
+func TestOffsetsOutrankTheFirstRecord(t *testing.T) {
+	withSubscriber(t, []string{classicNames}, func(t *testing.T, s *subscriber) {
+		s.h.createTopic("t", 4)
+		s.commit("t", 0, -1) // some tools reset a partition with this offset
+		s.must("commit", s.h.txnCommit(txnCommitOf("g", 3, 7, map[int32]int64{1: 50})))
+		stable := fetchOf("g", 8, "t", 1)
+		stable.RequireStable = true
+		if p := ask(s.h.svc.OffsetFetch, stable).Groups[0].Topics[0].Partitions[0]; p.ErrorCode != kerr.UnstableOffsetCommit.Code || p.Offset != -1 {
+			t.Fatalf("a pending offset: %+v", p)
+		}
+		if err := s.h.endTransaction(7, true); err != nil {
+			t.Fatal(err)
+		}
+		s.want("t", -1, 50, 0, 0)
+		if all := ask(s.h.svc.OffsetFetch, fetchOf("g", 8, "")).Groups[0].Topics; len(all[0].Partitions) != 2 {
+			t.Fatalf("monitors, mirrors and backups must see only committed offsets: %+v", all)
+		}
+	})
+}
+
+func TestCopiedTopicIsNotNew(t *testing.T) {
+	withSubscriber(t, consumerStyles, func(_ *testing.T, s *subscriber) {
+		s.h.topics["t1"], s.h.createdAt = catalogEntry{ids.TopicID{1}, 1}, map[string]ids.Offset{"t1": ids.NoOffset}
+		s.h.svc.TopicsChanged([]string{"t1"}, true)
+		s.join()
+		s.want("t1", -1)
+		s.idle(baselineReviewMs)
+		s.h.addPartition("t1")
+		s.want("t1", -1, 0)
+	})
+}
+
+func TestManualAssignmentGetsNoOffsets(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSubscriber(t, classicNames)
+		defer s.h.close()
+		s.commit("t", 1, 7)
+		s.h.addPartition("t")
+		s.want("t", -1, 7, -1, -1, -1)
+	})
+}
+
+func TestOffsetFetchWaitsForAnAssignedPartition(t *testing.T) {
+	withSubscriber(t, []string{classicNames}, func(t *testing.T, s *subscriber) {
+		code := func(partition int32) int16 {
+			return ask(s.h.svc.OffsetFetch, fetchOf("g", 8, "t", 0, partition)).Groups[0].ErrorCode
+		}
+		s.assignment = (&kmsg.ConsumerMemberAssignment{Topics: []kmsg.ConsumerMemberAssignmentTopic{{Topic: "t", Partitions: []int32{0, 4, 5}}}}).AppendTo(nil)
+		s.join()
+		if assigned, other := code(4), code(9); assigned != kerr.CoordinatorLoadInProgress.Code || other != 0 {
+			t.Fatalf("the image lags: codes %d and %d", assigned, other)
+		}
+		s.h.addPartition("t")
+		s.want("t", -1, -1, -1, -1, 0)
+		s.h.wait(metadataLagMs + 1)
+		s.must("a partition that never appears", code(5))
+	})
+}
+
+// The group's record is stored, but its baselines are not.
+func TestOffsetFetchNeedsStoredBaselines(t *testing.T) {
+	withSubscriber(t, []string{classicPattern}, func(t *testing.T, s *subscriber) {
+		s.h.createTopic("t1", 1)
+		appends := 0
+		s.h.log.Fail = func(int32) error {
+			if appends++; appends > 1 {
+				return kerr.NotEnoughReplicas
+			}
+			return nil
+		}
+		s.join()
+		if code := ask(s.h.svc.OffsetFetch, fetchOf("g", 8, "t1", 0)).Groups[0].ErrorCode; code != kerr.NotCoordinator.Code {
+			t.Fatalf("code %d", code)
+		}
+		s.h.log.Fail = nil
+		s.want("t1", 0)
+	})
+}
+
+func TestShareGroupStartsANewTopicAtItsFirstRecord(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSubscriber(t, "")
+		defer s.h.close()
+		m := &shareClient{h: s.h, id: "a", topics: []string{"t", "t1", "u"}}
+		s.must("join", m.heartbeat())
+		s.failOver(func() {
+			s.h.createTopic("t1", 1)
+			s.h.createTopic("u", 1)
+		})
+		s.must("heartbeat", m.heartbeat())
+		var got []string
+		for _, name := range m.topics {
+			state, exists := s.h.states.states[deliverystate.Key{Group: "g", TopicID: s.h.topics[name].id}]
+			got = append(got, fmt.Sprint(state.StartOffset, exists))
+		}
+		if want := []string{"-1 true", "0 true", "0 true"}; !slices.Equal(got, want) {
+			t.Fatalf("start offsets %q, want %q", got, want)
+		}
+	})
+}

@@ -1,0 +1,123 @@
+package integration
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/tests/rig"
+)
+
+// tailCluster has three brokers. Broker 1 coordinates all groups.
+type tailCluster struct{ undeleteCluster }
+
+func startTailCluster(t *testing.T) tailCluster {
+	c := startUndelete(t, rig.Options{Nodes: 3}, "group.initial.rebalance.delay.ms", "0",
+		"offsets.topic.num.partitions", "1", "share.coordinator.state.topic.num.partitions", "1")
+	c.CreateTopic(ids.OffsetsTopic, map[string]string{"cleanup.policy": "compact"}, []int32{1, 2, 3})
+	c.CreateTopic("t", nil, []int32{3})
+	return tailCluster{c}
+}
+
+// send writes a record with a client that has no old metadata.
+func (c tailCluster) send(topic string, partition int32, value string) {
+	c.T.Helper()
+	c.Await(func() error {
+		cl := c.NewClient()
+		defer cl.Close()
+		return cl.ProduceSync(c.Ctx, &kgo.Record{Topic: topic, Partition: partition, Value: []byte(value)}).FirstErr()
+	})
+}
+
+// first returns the first record that a client gets from a partition. It writes records until one arrives.
+func (c tailCluster) first(cl *kgo.Client, topic string, partition int32) (value string) {
+	c.T.Helper()
+	c.Until("a record arrives", func() bool {
+		c.send(topic, partition, "late")
+		ctx, cancel := context.WithTimeout(c.Ctx, time.Second)
+		defer cancel()
+		for _, r := range cl.PollFetches(ctx).Records() {
+			if value == "" && r.Topic == topic && r.Partition == partition {
+				value = string(r.Value)
+			}
+		}
+		return value != ""
+	})
+	return value
+}
+
+func (c tailCluster) wantFirst(cl *kgo.Client, topic string, partition int32, want string) {
+	c.T.Helper()
+	cl.ForceMetadataRefresh()
+	if got := c.first(cl, topic, partition); got != want {
+		c.T.Fatalf("%s-%d begins with %q, want %q", topic, partition, got, want)
+	}
+}
+
+func TestGroupReadsNewPartitionsFromTheirFirstRecord(t *testing.T) {
+	t.Parallel()
+	for name, protocol := range map[string][]kgo.Opt{"classic": nil, "consumer": {kgo.ServerSideBalancer()}} {
+		t.Run(name, func(t *testing.T) {
+			rig.Run(t, func(t *testing.T) {
+				c := startTailCluster(t)
+				start := func() *kgo.Client {
+					return c.NewClient(append(protocol, kgo.ConsumerGroup("g"), kgo.ConsumeRegex(), kgo.ConsumeTopics("^t.*"),
+						kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()), kgo.DisableAutoCommit())...)
+				}
+				c.send("t", 0, "old")
+				cl := start()
+				c.wantFirst(cl, "t", 0, "late")
+
+				c.CreateTopic("t-new", nil, []int32{3})
+				c.send("t-new", 0, "first")
+				c.Kill(1)
+				c.wantFirst(cl, "t-new", 0, "first")
+				c.Restart(1)
+
+				cl.Close()
+				grow := kmsg.NewPtrCreatePartitionsRequest()
+				grow.TimeoutMillis = 30_000
+				grow.Topics = []kmsg.CreatePartitionsRequestTopic{{Topic: "t", Count: 2,
+					Assignment: []kmsg.CreatePartitionsRequestTopicAssignment{{Replicas: []int32{3}}}}}
+				_, err := grow.RequestWith(c.Ctx, c.Client)
+				c.Must(err)
+				c.send("t", 1, "deleted")
+				c.send("t", 1, "first")
+				c.Await(func() error {
+					deleted, err := kadm.NewClient(c.NewClient()).DeleteRecords(c.Ctx, kadm.Offsets{"t": {1: {Topic: "t", Partition: 1, At: 1}}})
+					return errors.Join(err, deleted.Error())
+				})
+				c.wantFirst(start(), "t", 1, "first")
+			})
+		})
+	}
+}
+
+func TestShareGroupReadsANewTopicUnlessItHasASetting(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		c := startTailCluster(t)
+		c.ConfigureGroup("latest", "share.auto.offset.reset", "latest")
+		for _, group := range []string{"default", "latest"} {
+			join := kmsg.NewPtrShareGroupHeartbeatRequest() // this member fetches nothing
+			join.GroupID, join.MemberID, join.SubscribedTopicNames = group, "idle", []string{"jobs"}
+			c.Await(func() error {
+				resp, err := join.RequestWith(c.Ctx, c.Client.Broker(1))
+				if err != nil {
+					return err
+				}
+				return kerr.ErrorForCode(resp.ErrorCode)
+			})
+		}
+		c.CreateTopic("jobs", nil, []int32{3})
+		c.send("jobs", 0, "first")
+		c.wantFirst(c.NewClient(kgo.ShareGroup("default"), kgo.ConsumeTopics("jobs")), "jobs", 0, "first")
+		c.wantFirst(c.NewClient(kgo.ShareGroup("latest"), kgo.ConsumeTopics("jobs")), "jobs", 0, "late")
+	})
+}
