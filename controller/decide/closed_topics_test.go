@@ -9,6 +9,7 @@ import (
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/controller/records"
 	"github.com/gregorbroker/gregor/protocol/extensions"
+	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
 func TestTopicsCloseOnlyIfAllNodesObey(t *testing.T) {
@@ -47,5 +48,21 @@ func TestTopicsCloseOnlyIfAllNodesObey(t *testing.T) {
 	}
 	if d, err := RegisterController(e, &kmsg.ControllerRegistrationRequest{ControllerID: 78}); !strings.Contains(d.Warning, "Controller 78") {
 		t.Errorf("a controller of Apache Kafka: %q, %v", d.Warning, err)
+	}
+}
+
+// Groups start a new topic at its first record, but a copy has old records.
+func TestCopyHasNoCreationOffset(t *testing.T) {
+	e, id := threeBrokers(t, false)
+	restartAs(t, e, extensions.GregorPrefix, e.Image.Topics.ByID(id).Partitions[0].Replicas...)
+	next := e.NextOffset
+	d, err := CreateTopics(e, &kmsg.CreateTopicsRequest{Topics: []kmsg.CreateTopicsRequestTopic{
+		topic("new", 1, 1), with(topic("copy", 1, 1), mirrorSourceKey, "there")}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	e.apply(t, d)
+	if created, copied := e.Image.Topics.ByName("new").CreatedAt, e.Image.Topics.ByName("copy").CreatedAt; created != next || copied != ids.NoOffset {
+		t.Errorf("created at %d and %d, want %d and none", created, copied, next)
 	}
 }

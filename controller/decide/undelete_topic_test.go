@@ -71,6 +71,9 @@ func TestUndeleteInAMixedCluster(t *testing.T) {
 		}
 	}
 	undelete(nil)
+	if at := e.Image.Topics.ByID(id).CreatedAt; at != ids.NoOffset {
+		t.Errorf("the topic counts as created at %d, so groups would read its old records", at)
+	}
 	latePurge()
 	d, _ = DeleteTopics(e, remove)
 	e.apply(t, d)

@@ -78,8 +78,8 @@ func TestGroupReadsNewPartitionsFromTheirFirstRecord(t *testing.T) {
 				c.CreateTopic("t-new", nil, []int32{3})
 				c.send("t-new", 0, "first")
 				c.Kill(1)
-				c.wantFirst(cl, "t-new", 0, "first")
 				c.Restart(1)
+				c.wantFirst(cl, "t-new", 0, "first")
 
 				cl.Close()
 				grow := kmsg.NewPtrCreatePartitionsRequest()

@@ -76,6 +76,8 @@ var beyond = []struct {
 		"After the first restart or change of the controller, blocks of producer ids follow the clock and have 15 digits. Kafka counts on, so metadata from a backup gives out ids again, and new records are dropped as retries.",
 	}},
 	{aboutGroups, []string{
+		"OffsetFetch returns the start of the log for a [partition that is new to a group](../guide/groups.md#new-partitions-and-topics) and has no committed offset. Kafka returns -1, so `auto.offset.reset` applies. A request for all offsets returns only committed ones.",
+		"For 10 s after a rebalance, an OffsetFetch for a partition that a classic group has assigned, and that the coordinator does not know, is answered COORDINATOR_LOAD_IN_PROGRESS. Kafka returns -1.",
 		"The retention time of offsets starts when their group [stops reading the topic](../guide/groups.md#offset-retention), or at a later commit. Kafka counts from the commit, except that it counts only from the last member's departure in an empty classic group.",
 		"If a member repeats a JoinGroup or SyncGroup while the first one waits, the first one is answered REBALANCE_IN_PROGRESS. Kafka never answers it.",
 		"A JoinGroup is answered UNKNOWN_SERVER_ERROR if the metadata of one protocol is larger than `max.message.bytes` of `__consumer_offsets`, or that of all protocols is more than eight times as large. There is no such limit if `offsets.topic.compression.codec` is set. Kafka accepts the member; if it cannot store the group, it answers the SyncGroup of every member with this error.",
@@ -114,6 +116,7 @@ var beyond = []struct {
 		"A commit of more than 100 offsets that exceeds max.message.bytes of __consumer_offsets is written in several batches. Kafka answers UNKNOWN_SERVER_ERROR.",
 	}},
 	{aboutShareGroups, []string{
+		"Unless `share.auto.offset.reset` is set, a topic that is created while the group subscribes to it starts at its first record. Kafka starts at the end.",
 		"The coordinator of a share group assigns partitions as soon as their share state exists. In Kafka the next heartbeat of a member, up to 5 s later, starts the assignment. Unless share.assignment.interval.ms is configured, the least time between two assignments depends on the size of the group.",
 		"If a member of a share group sends no heartbeat within its interval and 2 s after a coordinator has loaded the group, other members get its partitions too. In Kafka they wait for the end of its session.",
 		"The partitions of a share session [deliver equal numbers of records](queues.md#fairness-between-partitions), and the assignor spreads each topic evenly. In Kafka, a worker's commits change which partitions it is served from (KAFKA-21344).",

@@ -10,41 +10,50 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// growth is a topic that gets more partitions, and a share group that began at its end. Each new partition gets one record at
-// once, which is newer than the subscription.
+// growth is a topic that gets more partitions, with a share group and a consumer group that began at its end. Each new partition
+// gets one record at once, which is newer than the subscriptions.
 type growth struct {
 	r     *run
 	topic string
 	added int32 // number of partitions
 
 	mu        sync.Mutex
-	delivered map[int32]bool // the partitions from which the group has got a record
+	delivered map[growthReader]bool
+}
+
+// growthReader is a partition from which one of the groups has got a record.
+type growthReader struct {
+	share     bool
+	partition int32
 }
 
 // startGrowth adds a partition before each fault, and after the last one.
 func startGrowth(r *run) (func() error, error) {
-	g := &growth{r: r, topic: "growth", delivered: map[int32]bool{}}
+	g := &growth{r: r, topic: "growth", delivered: map[growthReader]bool{}}
 	if err := r.createTopic(r.replicated(g.topic, 1)); err != nil {
 		return nil, err
 	}
-	r.read(g.member)
+	r.read(func(ctx context.Context) { g.member(ctx, true, kgo.ShareGroup(g.topic)) })
+	r.read(func(ctx context.Context) {
+		g.member(ctx, false, kgo.ConsumerGroup(g.topic+"-consumers"), kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()))
+	})
 	r.calm = append(r.calm, g.grow)
-	return g.judge, r.retry("the share group of "+g.topic+" to begin", func(ctx context.Context) error {
+	return g.judge, r.retry("the groups of "+g.topic+" to begin", func(ctx context.Context) error {
 		if len(g.missing()) == 0 {
 			return nil
 		}
-		return errors.Join(g.write(ctx), errors.New("it has got no record"))
+		return errors.Join(g.write(ctx), errors.New("a group has got no record"))
 	})
 }
 
-func (g *growth) member(ctx context.Context) {
-	cl := g.r.newClient(kgo.ShareGroup(g.topic), kgo.ConsumeTopics(g.topic))
+func (g *growth) member(ctx context.Context, share bool, options ...kgo.Opt) {
+	cl := g.r.newClient(append(options, kgo.ConsumeTopics(g.topic))...)
 	defer cl.Close()
 	for ; ctx.Err() == nil; g.r.pause(ctx, tick) {
 		cl.PollFetches(ctx).EachRecord(func(record *kgo.Record) {
 			g.mu.Lock()
 			defer g.mu.Unlock()
-			g.delivered[record.Partition] = true
+			g.delivered[growthReader{share, record.Partition}] = true
 		})
 	}
 }
@@ -67,12 +76,12 @@ func (g *growth) write(ctx context.Context) error {
 	return produceAndWait(ctx, cl, &kgo.Record{Topic: g.topic, Partition: g.added})
 }
 
-// missing returns the partitions from which the group has got no record.
+// missing returns the partitions from which a group has got no record.
 func (g *growth) missing() (list []int32) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for p := range g.added + 1 {
-		if !g.delivered[p] {
+		if !g.delivered[growthReader{true, p}] || !g.delivered[growthReader{false, p}] {
 			list = append(list, p)
 		}
 	}
@@ -80,9 +89,9 @@ func (g *growth) missing() (list []int32) {
 }
 
 func (g *growth) judge() error {
-	return g.r.await("the share group to read each partition of "+g.topic, func(context.Context) (int, error) {
+	return g.r.await("both groups to read each partition of "+g.topic, func(context.Context) (int, error) {
 		if list := g.missing(); len(list) > 0 {
-			return len(list), fmt.Errorf("undelivered: it has no record of the added partitions %v", list)
+			return len(list), fmt.Errorf("undelivered: a group has no record of the added partitions %v", list)
 		}
 		return 0, nil
 	})
