@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 
 	"github.com/gregorbroker/gregor/groupcoord/assignor"
+	"github.com/gregorbroker/gregor/groupcoord/baseline"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/tests/rig/testseed"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -46,10 +47,12 @@ type deployment struct {
 	failsOften    bool // the coordinator may stop or crash after any step
 	neverFences   bool // no failover forgets a generation of the classic group
 	epoch         ids.LeaderEpoch
+	addedAt       map[int32]int64 // ms, for the partitions that were added to t while an instance subscribed to it
 }
 
 // No instance ever gets a fatal error, and no partition ever has two readers. In a stable group every subscribed
-// partition is read, and the assignor would change nothing. The tests of the assignors show what that implies.
+// partition is read, an added one from its first record, and the assignor would change nothing.
+// The tests of the assignors show what that implies.
 func TestRandomDeployments(t *testing.T) {
 	first := testseed.Get()
 	for i := range testseed.Count[uint64](500) {
@@ -211,7 +214,7 @@ func newDeployment(t *testing.T, seed uint64) *deployment {
 		c.ConsumerRegexRefresh = 1 << 40 // it would write records in a stable group
 		c.OffsetsRetentionCheck = 5000
 	}
-	d := &deployment{testCoordinator: newTestCoordinator(configure), t: t, rnd: rand.New(rand.NewPCG(seed, 0))}
+	d := &deployment{testCoordinator: newTestCoordinator(configure), t: t, rnd: rand.New(rand.NewPCG(seed, 0)), addedAt: map[int32]int64{}}
 	t.Cleanup(func() {
 		d.close()
 		if t.Failed() {
@@ -303,6 +306,9 @@ func (d *deployment) change() {
 		d.failOver()
 	case "partition":
 		d.settle()
+		if slices.ContainsFunc(d.instances, func(a *appInstance) bool { return slices.Contains(a.subscribed(), "t") }) {
+			d.addedAt[d.topics["t"].n] = d.clock.Now()
+		}
 		d.topics["t"] = catalogEntry{d.topics["t"].id, d.topics["t"].n + 1}
 		d.svc.TopicsChanged([]string{"t"}, false)
 		synctest.Wait()
@@ -453,6 +459,17 @@ func (d *deployment) settle() {
 	}
 	d.run(1)
 	d.checkAssignment()
+	d.checkAddedPartitions()
+}
+
+// checkAddedPartitions fails if a reader of an added partition would start at its end.
+func (d *deployment) checkAddedPartitions() {
+	for p, at := range d.addedAt {
+		g := ask(d.svc.OffsetFetch, fetchOf("g", 8, "t", p)).Groups[0]
+		if d.clock.Now() < at+baseline.GraceMs && (g.ErrorCode != 0 || g.Topics[0].Partitions[0].Offset < 0) {
+			d.t.Fatalf("the added partition %d has no offset: %+v", p, g)
+		}
+	}
 }
 
 func (d *deployment) checkAssignment() {

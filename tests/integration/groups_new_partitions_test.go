@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/tests/rig"
@@ -119,5 +120,25 @@ func TestShareGroupReadsANewTopicUnlessItHasASetting(t *testing.T) {
 		c.send("jobs", 0, "first")
 		c.wantFirst(c.NewClient(kgo.ShareGroup("default"), kgo.ConsumeTopics("jobs")), "jobs", 0, "first")
 		c.wantFirst(c.NewClient(kgo.ShareGroup("latest"), kgo.ConsumeTopics("jobs")), "jobs", 0, "late")
+	})
+}
+
+// The answer has the offsets of healthy partitions too, so it must not wait for the leader.
+func TestNewPartitionWithoutALeaderStartsAtZero(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		c := startTailCluster(t)
+		cl := c.NewClient(kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t", "offline"), kgo.ServerSideBalancer(), kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()))
+		c.wantFirst(cl, "t", 0, "late")
+		c.CreateTopic("offline", nil, []int32{2})
+		c.Kill(2)
+		fetch := kmsg.NewPtrOffsetFetchRequest()
+		fetch.Group, fetch.Topics = "g", []kmsg.OffsetFetchRequestTopic{{Topic: "offline", Partitions: []int32{0}}}
+		c.Await(func() error {
+			resp, err := fetch.RequestWith(c.Ctx, c.NewClient(kgo.MaxVersions(kversion.V2_8_0())).Broker(1))
+			if err != nil {
+				return err
+			}
+			return unless(resp.ErrorCode == 0 && resp.Topics[0].Partitions[0].Offset == 0, "%+v", resp)
+		})
 	})
 }

@@ -90,7 +90,7 @@ func (r *Run) showRecords(group string) {
 		for _, rec := range fetched.Records {
 			key, err := records.ParseKey(rec.Key)
 			name := strings.TrimPrefix(fmt.Sprintf("%T%v", key, reflect.Indirect(reflect.ValueOf(key))), "*records.")
-			if err == nil && !strings.Contains(name, "{"+group) {
+			if err == nil && (!strings.Contains(name, "{"+group) || key.ApiKey() >= 10000) { // Kafka skips gregor's own types
 				continue
 			}
 			if delete(latest, name); err == nil && rec.Value != nil {
