@@ -112,7 +112,7 @@ func (r *run) makeMistake(name string, rnd *rand.Rand, backup diskCopy) (err err
 		each("lose files", r.brokers(), logs(r.removeFiles(rnd)))
 	case name == "wrong-store" && r.hasStore():
 		each("get a mistyped store", r.brokers(), func(id int) error { return r.cluster.Override(id, storeKey, mistypedURL) })
-	case name == "removed-topic":
+	case name == "removed-topic" && len(r.streams) > 0:
 		topic, _, _ := strings.Cut(pick(rnd, r.streams...).topic, "-")
 		each("lose directories", r.brokers(), logs(r.removeMatches(rnd, topic+"-*", 1)))
 	default:

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"runtime"
 	"slices"
@@ -119,6 +121,7 @@ func (c *cluster) provokeMetrics(t *testing.T) {
 		}
 	}
 	admin := connect(t, c.broker.Addr())
+	c.keepOldLetter(t, admin)
 	admin.setConfig(kmsg.ConfigResourceTypeClientMetrics, "all", "interval.ms", "100")
 	rig.Await(t, func() error { // a client that came earlier would get the default interval of minutes
 		if resp, err := kmsg.NewPtrGetTelemetrySubscriptionsRequest().RequestWith(admin.ctx, admin.kgo); err != nil || resp.PushIntervalMillis != 100 {
@@ -140,6 +143,14 @@ func (c *cluster) provokeMetrics(t *testing.T) {
 		}
 		return nil
 	})
+}
+
+// keepOldLetter makes a dead-letter topic whose only record has exceeded the default retention.
+func (c *cluster) keepOldLetter(t *testing.T, admin *client) {
+	old := time.Now().AddDate(0, -1, 0)
+	admin.createTopic("old-letters", 1, "errors.deadletterqueue.group.enable=true")
+	check(t, admin.kgo.ProduceSync(admin.ctx, &kgo.Record{Topic: "old-letters", Timestamp: old}).FirstErr())
+	check(t, os.Chtimes(filepath.Join(c.broker.LogDir(), "old-letters-0", "00000000000000000000.log"), old, old))
 }
 
 func (c *cluster) scrape(t *testing.T) map[string]*metric {

@@ -85,6 +85,7 @@ func startCluster(t *testing.T) *cluster {
 		p := securedProperties()
 		maps.Copy(p, common)
 		p["gregor.http.listener"] = c.http[place.Roles]
+		p["log.retention.check.interval.ms"] = "500"
 		s, err := node.NewAt(software, place, p)
 		check(t, err)
 		t.Cleanup(s.Close)
