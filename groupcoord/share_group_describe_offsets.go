@@ -21,10 +21,23 @@ type LogEnd struct {
 	Records int64
 	Counted bool
 	Outlook *extensions.Outlook // nil if the leader is Apache Kafka
+	// TruncatedStart is nil, unless the state describes records that the log has lost. It then replaces the start offset.
+	TruncatedStart *ids.Offset
+}
+
+// Start returns the offset before which a share group has finished all records.
+func (e LogEnd) Start(s *deliverystate.State) ids.Offset {
+	if e.TruncatedStart != nil {
+		return *e.TruncatedStart
+	}
+	return s.StartOffset
 }
 
 // Lag returns the number of unfinished records of a share group. s.HasLag must be true.
 func (e LogEnd) Lag(s *deliverystate.State) int64 {
+	if e.TruncatedStart != nil {
+		return e.Records
+	}
 	if e.Counted {
 		return min(e.Records, s.Lag(e.Offset))
 	}
@@ -131,6 +144,7 @@ func (s *Service) readShareState(key deliverystate.Key, p *sharePartition, done 
 		}
 		s.share.States.Read(key, ids.NoEpoch, func(state deliverystate.State, err *kerr.Error) {
 			if err == nil {
+				state.Epochs = summary.Epochs // another broker returns them only with the summary
 				p.unfinished = state.Backlog(key)
 			}
 			done()
@@ -192,7 +206,7 @@ func (p *sharePartition) describe() kmsg.DescribeShareGroupOffsetsResponseGroupT
 		r.ErrorCode, r.ErrorMessage = p.end.Err.Code, &p.end.Err.Description
 		return r
 	}
-	r.StartOffset, r.LeaderEpoch, r.Lag = int64(p.state.StartOffset), int32(p.state.LeaderEpoch), unknownLag
+	r.StartOffset, r.LeaderEpoch, r.Lag = int64(p.end.Start(&p.state)), int32(p.state.LeaderEpoch), unknownLag
 	switch {
 	case p.state.IsUnreadFromZero() && p.end.Offset == 0:
 		r.StartOffset = -1 // Kafka's clients expect no offset for a partition that has never had a record

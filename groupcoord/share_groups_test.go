@@ -66,6 +66,10 @@ func (s *stateStore) ReadSummary(k deliverystate.Key, _ ids.LeaderEpoch, done fu
 	}, func(err *kerr.Error) { done(found, err) })
 }
 
+func (s *stateStore) Load(deliverystate.Key, ids.LeaderEpoch, deliverystate.Epochs, func(deliverystate.State, *kerr.Error)) {
+	panic("only the leader of a partition loads a state")
+}
+
 func (s *stateStore) Read(_ deliverystate.Key, leader ids.LeaderEpoch, done func(deliverystate.State, *kerr.Error)) {
 	if leader != ids.NoEpoch {
 		panic("the group coordinator must not fence the leader of a partition")

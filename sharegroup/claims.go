@@ -33,6 +33,7 @@ const (
 type claimRequests struct {
 	waiting []func()    // requests that arrived during the load
 	check   *time.Timer // nil unless a check is planned or running
+	lost    lostClaims
 }
 
 // HandleClaim handles a request of a group's coordinator, also if the group has no session. The parameter
@@ -58,7 +59,7 @@ func (p *Partition) handleClaim(r claims.Request, done func(claims.Reply)) {
 	var changes []deliverystate.Batch
 	var status claims.Status
 	var before []claims.Claim
-	outdated := false
+	outdated, freed := false, false
 	switch {
 	case p.err == errLoading:
 		p.claims.waiting = append(p.claims.waiting, func() { p.handleClaim(r, done) })
@@ -69,9 +70,11 @@ func (p *Partition) handleClaim(r claims.Request, done func(claims.Reply)) {
 		changes, before, status = p.hold(r.Claim, &s)
 	case r.Op == claims.Abort:
 		p.abort(claimName(r.Claim), &s)
+		freed = p.claims.lost.remove(func(name string) bool { return name == claimName(r.Claim) })
 		status = claims.Done
 	case r.Claim.StateEpoch == p.stateEpoch:
-		changes = p.commit(r.Claim)
+		changes = p.commit(p.claims.lost.rest(r.Claim))
+		status = claims.Done // counts only if all records are lost, so that nothing must be stored
 	case r.Claim.StateEpoch < p.stateEpoch: // the group's offsets were reset after the claim
 		status = claims.Done
 	default:
@@ -87,6 +90,9 @@ func (p *Partition) handleClaim(r claims.Request, done func(claims.Reply)) {
 		})
 	}
 	p.mu.Unlock()
+	if freed {
+		p.changed()
+	}
 	switch {
 	case outdated:
 		p.dropIfInvalid(kerr.FencedStateEpoch)
@@ -162,12 +168,16 @@ func (p *Partition) loadClaims(state *deliverystate.State, failures int) {
 
 // restoreClaims adds the listed claims to a new window. The caller holds p.mu.
 func (p *Partition) restoreClaims(list []claims.Claim) {
+	lost := &p.claims.lost
+	lost.from = p.window.End()
 	for _, c := range list {
 		switch c.StateEpoch {
 		case p.stateEpoch:
-			p.window.Restore(claimName(c), claimRanges(c))
+			lost.add(c)
+			p.window.Restore(claimName(c), claimRanges(lost.rest(c)))
 		case claims.UnknownEpoch:
-			_ = p.window.Claim(claimName(c), claimRanges(c)) // if an earlier leader has confirmed it, the records are stored as handed out
+			lost.add(c)
+			_ = p.window.Claim(claimName(c), claimRanges(lost.rest(c))) // if an earlier leader has confirmed it, the records are stored as handed out
 		}
 		p.watchClaims()
 	}
@@ -208,11 +218,12 @@ func (p *Partition) checkClaims() {
 	if p.err == nil {
 		held = p.window.Claims()
 	}
-	if len(held) == 0 {
+	hasClaims := len(held) > 0 || p.err == nil && p.claims.lost.exist()
+	if !hasClaims {
 		p.claims.check = nil
 	}
 	p.mu.Unlock()
-	if len(held) == 0 {
+	if !hasClaims {
 		return
 	}
 	p.service.Coordinators(claims.Request{Op: claims.List, Key: p.key}, func(a claims.Reply) {
@@ -230,6 +241,9 @@ func (p *Partition) checkClaims() {
 			if a.Status == claims.Done && !listed[c.ID] {
 				p.abort(c.ID, &s)
 			}
+		}
+		if a.Status == claims.Done && p.claims.lost.remove(func(name string) bool { return !listed[name] }) {
+			go p.changed()
 		}
 		p.watchClaims()
 	})

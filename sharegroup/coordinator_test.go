@@ -84,6 +84,10 @@ func (c *coordinator) Read(_ deliverystate.Key, leader ids.LeaderEpoch, done fun
 	})
 }
 
+func (c *coordinator) Load(k deliverystate.Key, leader ids.LeaderEpoch, _ deliverystate.Epochs, done func(deliverystate.State, *kerr.Error)) {
+	c.Read(k, leader, done)
+}
+
 func (c *coordinator) Write(_ deliverystate.Key, s deliverystate.State, done func(*kerr.Error)) {
 	c.enqueue(func() { done(c.write(&s)) })
 }

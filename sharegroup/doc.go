@@ -19,6 +19,7 @@
 //   - A record that needs a dead letter leaves the window only when the letter is stored, or its loss is logged.
 //   - A change wakes only one of the members that wait for a partition, but no record stays available while one waits.
 //   - A share partition belongs to one leader epoch. After an election its state is read again.
+//   - A loaded state describes no offset whose record the log has lost, and no claim accepts one (lost_claims.go).
 //   - While a record is acquired, the timer of its partition is set, even if changes cannot be
 //     stored (KAFKA-19476).
 //   - A partition of a group with transactions hands out no record before it has the claims (claims.go).

@@ -193,6 +193,9 @@ func (p *Partition) runsOwnLongJobs() bool {
 
 // withholds reports whether the partition delivers no job now. The caller holds p.mu.
 func (p *Partition) withholds() bool {
+	if p.claims.lost.exist() {
+		return true
+	}
 	if p.service.Drain.stopping.Load() {
 		return p.delays.settings.HasOptions()
 	}

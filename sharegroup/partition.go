@@ -95,14 +95,25 @@ func newPartition(s *Service, k deliverystate.Key, leader ids.LeaderEpoch) *Part
 	if settings.KeepsLocks() {
 		p.findPredecessor()
 	}
-	s.States.Read(k, leader, func(state deliverystate.State, err *kerr.Error) {
+	go p.readState()
+	return p
+}
+
+// readState begins the load. The coordinator returns the state without the offsets that the log has lost.
+func (p *Partition) readState() {
+	s := p.service
+	log, err := s.LogEpochs(p.key, p.leader)
+	if err != nil {
+		s.drop(p, err)
+		return
+	}
+	s.States.Load(p.key, p.leader, log, func(state deliverystate.State, err *kerr.Error) {
 		if err != nil {
 			s.drop(p, stateError(err))
 			return
 		}
 		go p.load(&state)
 	})
-	return p
 }
 
 // load makes the partition usable. It may read the log to find the first offset. It stores this offset before it

@@ -24,6 +24,8 @@ type Options struct {
 	// StartOffset returns the first offset for a group that has not read from the partition yet
 	// (share.auto.offset.reset).
 	StartOffset func(deliverystate.Key, ids.LeaderEpoch) (ids.Offset, error)
+	// LogEpochs returns the leader epochs of a partition's log. It may open the log.
+	LogEpochs func(deliverystate.Key, ids.LeaderEpoch) (deliverystate.Epochs, error)
 	// WriteDeadLetters makes one attempt to write records to the dead-letter topic of a group. It returns at
 	// once, and calls the function `done` later on another goroutine. It is nil if there are no dead-letter topics.
 	WriteDeadLetters func(w LetterWrite, done func(LetterResult))

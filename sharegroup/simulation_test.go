@@ -96,6 +96,7 @@ func (s *simulation) elect() {
 	s.leader = New(Options{
 		States: s.states, Settings: s.settings, Changed: func(deliverystate.Key) {}, MaxSessions: 100,
 		Clock: func() int64 { return time.Now().UnixMilli() }, WriteDeadLetters: s.writeDeadLetters,
+		LogEpochs: func(deliverystate.Key, ids.LeaderEpoch) (deliverystate.Epochs, error) { return nil, nil },
 	})
 }
 

@@ -31,7 +31,8 @@ func newReadShareGroupState(all ShareStates, access *Authorizer) Handle {
 				out.Default()
 				out.Partition = p.Partition
 				g.add()
-				states.Read(k, ids.LeaderEpoch(p.LeaderEpoch), func(s deliverystate.State, err *kerr.Error) {
+				log, _ := deliverystate.EpochsTag.Get(&p.UnknownTags)
+				states.Load(k, ids.LeaderEpoch(p.LeaderEpoch), log, func(s deliverystate.State, err *kerr.Error) {
 					if out.ErrorCode, out.ErrorMessage = codeAndMessage(err); err == nil {
 						out.StateEpoch, out.StartOffset, out.StateBatches = s.StateEpoch, int64(s.StartOffset), readBatches(s.Batches)
 						if s.Checkpoint != (deliverystate.Checkpoint{}) {

@@ -42,6 +42,9 @@ func readSummaries(c *conn.Call, req *kmsg.ReadShareGroupStateSummaryRequest, st
 				if out.ErrorCode, out.ErrorMessage = codeAndMessage(err); err == nil {
 					out.StateEpoch, out.LeaderEpoch = s.StateEpoch, int32(s.LeaderEpoch)
 					out.StartOffset, out.DeliveryCompleteCount = int64(s.StartOffset), s.DeliveryCompleteCount
+					if len(s.Epochs) > 0 && deliverystate.EpochsTag.In(&p.UnknownTags) {
+						deliverystate.EpochsTag.Set(&out.UnknownTags, s.Epochs)
+					}
 				}
 				g.done()
 			})

@@ -66,6 +66,10 @@ func (refusedShareStates) Read(_ deliverystate.Key, _ ids.LeaderEpoch, done func
 	done(deliverystate.State{}, kerr.ClusterAuthorizationFailed)
 }
 
+func (r refusedShareStates) Load(k deliverystate.Key, leader ids.LeaderEpoch, _ deliverystate.Epochs, done func(deliverystate.State, *kerr.Error)) {
+	r.Read(k, leader, done)
+}
+
 func (refusedShareStates) Write(_ deliverystate.Key, _ deliverystate.State, done func(*kerr.Error)) {
 	done(kerr.ClusterAuthorizationFailed)
 }

@@ -61,6 +61,8 @@ type Query struct {
 type Result struct {
 	Records int64 // before the high watermark, or extensions.Unknown
 	Outlook *extensions.Outlook
+	// TruncatedStart is the start offset that the state will have, if its next load truncates it.
+	TruncatedStart *ids.Offset `json:",omitempty"`
 }
 
 // resultFields is Result without its methods.
@@ -101,7 +103,7 @@ func NewCounter(replicas *replica.Manager) *Counter {
 func (c *Counter) Count(queries []Query) []Result {
 	out := make([]Result, len(queries))
 	for i := range queries {
-		out[i] = c.countOne(&queries[i], max(stepsPerQuery, stepsPerCall/len(queries)))
+		out[i] = c.countOne(new(queries[i]), max(stepsPerQuery, stepsPerCall/len(queries)))
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -118,6 +120,10 @@ func (c *Counter) countOne(q *Query, steps int) Result {
 		return Result{Records: extensions.Unknown}
 	}
 	start, end, epoch, err := bounds(p)
+	if err != nil {
+		return Result{Records: extensions.Unknown}
+	}
+	truncated, err := followLog(&q.Backlog, p, epoch)
 	if err != nil {
 		return Result{Records: extensions.Unknown}
 	}
@@ -144,6 +150,9 @@ func (c *Counter) countOne(q *Query, steps int) Result {
 	correction, outlook := x.future.examine(q, ranges, unfinished)
 	outlook.First = min(outlook.First, firstRecord(next, unfinished, end))
 	result := Result{Records: max(0, records+correction), Outlook: &outlook}
+	if truncated {
+		result.TruncatedStart = &q.Ranges[0].From
+	}
 	x.spans, x.usedAt = next, time.Now()
 	c.mu.Lock()
 	defer c.mu.Unlock()

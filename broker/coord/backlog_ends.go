@@ -119,6 +119,7 @@ func (l *logEnds) readLocal(q leaderQueries) {
 func (q leaderQueries) setCounts(counts []backlog.Result) {
 	for i, c := range counts {
 		q.results[i].Records, q.results[i].Counted, q.results[i].Outlook = c.Records, c.Records >= 0, c.Outlook
+		q.results[i].TruncatedStart = c.TruncatedStart
 	}
 }
 

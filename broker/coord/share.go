@@ -45,6 +45,7 @@ func NewShareStates(o ShareOptions) *ShareStates {
 			return topics{o.Image}.Partitions(ids.ShareStateTopic)
 		},
 		TopicPartitions: topics{o.Image}.keptPartitions,
+		LeaderEpoch:     topics{o.Image}.leaderEpochOf,
 		Transactional:   o.transactional,
 		LettersWait:     func(keys []deliverystate.Key) { s.Persister.remindLeaders(keys) },
 	})
@@ -94,6 +95,11 @@ func (l shareLog) DeleteRecords(partition int32, before ids.Offset) error {
 		_, err = p.DeleteRecords(before, nil)
 	}
 	return kafkaError(err)
+}
+
+func (x topics) leaderEpochOf(k deliverystate.Key) ids.LeaderEpoch {
+	name, _ := x.NameOf(k.TopicID)
+	return x.LeaderEpoch(ids.TopicPartition{Topic: name, Partition: k.Partition})
 }
 
 // keptPartitions returns the number of partitions of a topic that exists or can return. Share groups keep their states for both.

@@ -8,6 +8,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/gregorbroker/gregor/broker/backlog"
 	"github.com/gregorbroker/gregor/broker/replica"
 	"github.com/gregorbroker/gregor/broker/replica/authority"
 	"github.com/gregorbroker/gregor/controller/image"
@@ -35,7 +36,7 @@ type shareGroups struct {
 func NewShareGroups(b Broker, states deliverystate.Persister, others *Claims, letters *DeadLetters, clock func() int64) *sharegroup.Service {
 	g := shareGroups{b, letters}
 	o := sharegroup.Options{
-		States: states, Settings: g.settings, StartOffset: g.startOffset, Changed: g.changed, Clock: clock, Now: b.Now,
+		States: states, Settings: g.settings, StartOffset: g.startOffset, LogEpochs: g.logEpochs, Changed: g.changed, Clock: clock, Now: b.Now,
 		ExpiryTime: runtime.SystemClock{Wall: b.Now, Expiry: b.ExpiryTime}.ExpiryTime,
 		Led:        g.led, Preferred: g.preferred, MaxSessions: int(b.Config().Int(prop.GroupShareMaxShareSessions)),
 		SessionReserve: b.sessionReserve(),
@@ -170,6 +171,14 @@ func (g shareGroups) preferred(k deliverystate.Key) (_ ids.NodeID, inSync bool) 
 	b := g.Image().Cluster.Broker(p.Preferred())
 	mayLead := b != nil && b.Active() // a broker that stops may still be in the ISR
 	return p.Preferred(), mayLead && slices.Contains(p.ISR, p.Preferred())
+}
+
+func (g shareGroups) logEpochs(k deliverystate.Key, leader ids.LeaderEpoch) (deliverystate.Epochs, error) {
+	p, err := g.Replicas.GetByID(k.TopicID, k.Partition)
+	if err != nil {
+		return nil, err
+	}
+	return backlog.LogEpochs(p, leader)
 }
 
 // startOffset returns the offset at which a group begins, according to share.auto.offset.reset.

@@ -137,7 +137,7 @@ func shareRecordTexts(t *testing.T, list []runtimetest.Record) (out []string) {
 			if again := s.AppendTo([]byte{0, byte(version)}, version); string(again) != string(r.Value) {
 				t.Errorf("%+v is encoded %x, and not %x", s, again, r.Value)
 			}
-			s.CreateTimestamp, s.WriteTimestamp = 0, 0
+			s.CreateTimestamp, s.WriteTimestamp, s.LogEpochs = 0, 0, nil // Kafka skips that tagged field
 		}
 		out = append(out, fmt.Sprintf("%T%+v %+v", k, k, v))
 	}

@@ -88,7 +88,12 @@ func (p *SharePersister) Initialize(k deliverystate.Key, stateEpoch int32, start
 
 // Read implements deliverystate.Persister.
 func (p *SharePersister) Read(k deliverystate.Key, leader ids.LeaderEpoch, done func(deliverystate.State, *kerr.Error)) {
-	p.enqueue(&shareOperation{kind: readShare, key: k, state: deliverystate.State{LeaderEpoch: leader}}, func(s deliverystate.State, err *kerr.Error) {
+	p.Load(k, leader, nil, done)
+}
+
+// Load implements deliverystate.Persister.
+func (p *SharePersister) Load(k deliverystate.Key, leader ids.LeaderEpoch, log deliverystate.Epochs, done func(deliverystate.State, *kerr.Error)) {
+	p.enqueue(&shareOperation{kind: readShare, key: k, state: deliverystate.State{LeaderEpoch: leader, Epochs: log}}, func(s deliverystate.State, err *kerr.Error) {
 		s.LeaderEpoch, s.DeliveryCompleteCount = leader, -1 // the response of another broker contains neither field
 		done(s, err)
 	})
@@ -275,7 +280,7 @@ func (p *SharePersister) send(r shareRoute, o *shareOperation) {
 // exchange sends requests, one after another, until no operation of the route is waiting.
 func (p *SharePersister) exchange(r shareRoute, list []*shareOperation) {
 	for len(list) > 0 {
-		for part := range slices.Chunk(list, frame.MaxUnknownTags) { // an operation may have a private tag
+		for part := range slices.Chunk(list, frame.MaxUnknownTags/2) { // an operation may have two private tags
 			p.request(r, part)
 		}
 		p.mu.Lock()

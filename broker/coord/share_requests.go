@@ -26,7 +26,7 @@ func (o *shareOperation) sendTo(p deliverystate.Persister, done func(deliverysta
 	case initializeShare:
 		p.Initialize(o.key, o.state.StateEpoch, o.state.StartOffset, noState)
 	case readShare:
-		p.Read(o.key, o.state.LeaderEpoch, done)
+		p.Load(o.key, o.state.LeaderEpoch, o.state.Epochs, done)
 	case writeShare:
 		p.Write(o.key, o.state, noState)
 	case deleteShare:
@@ -69,6 +69,9 @@ func encodeRead(group string, list []*shareOperation) kmsg.Request {
 		p := kmsg.NewReadShareGroupStateRequestTopicPartition()
 		p.Partition, p.LeaderEpoch = o.key.Partition, int32(o.state.LeaderEpoch)
 		deliverystate.CheckpointTag.Ask(&p.UnknownTags) // the last release would otherwise leave out FullEnd
+		if len(o.state.Epochs) > 0 {
+			deliverystate.EpochsTag.Set(&p.UnknownTags, o.state.Epochs)
+		}
 		req.Topics = append(req.Topics, kmsg.ReadShareGroupStateRequestTopic{TopicID: o.key.TopicID, Partitions: []kmsg.ReadShareGroupStateRequestTopicPartition{p}})
 	}
 	return req
@@ -112,6 +115,7 @@ func encodeReadSummary(group string, list []*shareOperation) *kmsg.ReadShareGrou
 	for _, o := range list {
 		p := kmsg.NewReadShareGroupStateSummaryRequestTopicPartition()
 		p.Partition, p.LeaderEpoch = o.key.Partition, int32(o.state.LeaderEpoch)
+		deliverystate.EpochsTag.Ask(&p.UnknownTags)
 		req.Topics = append(req.Topics, kmsg.ReadShareGroupStateSummaryRequestTopic{TopicID: o.key.TopicID, Partitions: []kmsg.ReadShareGroupStateSummaryRequestTopicPartition{p}})
 	}
 	return req
@@ -163,8 +167,9 @@ func decodeShare(r kmsg.Response) map[ids.TopicIDPartition]shareResult {
 	case *kmsg.ReadShareGroupStateSummaryResponse:
 		for _, t := range r.Topics {
 			for _, p := range t.Partitions {
+				epochs, _ := deliverystate.EpochsTag.Get(&p.UnknownTags)
 				add(t.TopicID, p.Partition, p.ErrorCode, p.ErrorMessage, deliverystate.State{StateEpoch: p.StateEpoch, LeaderEpoch: ids.LeaderEpoch(p.LeaderEpoch),
-					StartOffset: ids.Offset(p.StartOffset), DeliveryCompleteCount: p.DeliveryCompleteCount})
+					StartOffset: ids.Offset(p.StartOffset), DeliveryCompleteCount: p.DeliveryCompleteCount, Epochs: epochs})
 			}
 		}
 	}

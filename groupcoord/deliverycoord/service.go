@@ -56,6 +56,8 @@ type Options struct {
 	StatePartitions func() int32
 	// TopicPartitions returns the number of partitions of a topic, or 0 if the topic does not exist and cannot return.
 	TopicPartitions func(ids.TopicID) int32
+	// LeaderEpoch returns the present epoch of a key's partition, or ids.NoEpoch. It may be nil.
+	LeaderEpoch func(deliverystate.Key) ids.LeaderEpoch
 	// Transactional reports whether a group accepts records in transactions. It may be nil.
 	Transactional func(group string) bool
 	// LettersWait is called every few seconds with the keys whose records wait for dead letters. It must not
@@ -73,6 +75,9 @@ type Service struct {
 
 // New returns a Service that leads no partition yet.
 func New(o Options) *Service {
+	if o.LeaderEpoch == nil {
+		o.LeaderEpoch = func(deliverystate.Key) ids.LeaderEpoch { return ids.NoEpoch }
+	}
 	s := &Service{o: o}
 	s.rt = runtime.New(runtime.Options[*shard]{
 		NewMachine: func(p int32) *shard { return newShard(s, p) },
@@ -109,13 +114,26 @@ func (s *Service) TopicsDeleted() {
 // Initialize does the same as deliverystate.Persister.Initialize.
 func (s *Service) Initialize(k deliverystate.Key, stateEpoch int32, start ids.Offset, done func(*kerr.Error)) {
 	s.do(k, func(store *deliverystate.Store, now int64) deliverystate.Decision {
-		return store.Initialize(k, stateEpoch, start, now)
+		return store.Initialize(k, stateEpoch, start, s.o.LeaderEpoch(k), now)
 	}, func(_ deliverystate.State, err *kerr.Error) { done(err) })
 }
 
 // Read does the same as deliverystate.Persister.Read.
 func (s *Service) Read(k deliverystate.Key, leader ids.LeaderEpoch, done func(deliverystate.State, *kerr.Error)) {
 	s.do(k, func(store *deliverystate.Store, now int64) deliverystate.Decision { return store.Read(k, leader, now) }, done)
+}
+
+// Load does the same as deliverystate.Persister.Load.
+func (s *Service) Load(k deliverystate.Key, leader ids.LeaderEpoch, log deliverystate.Epochs, done func(deliverystate.State, *kerr.Error)) {
+	s.do(k, func(store *deliverystate.Store, now int64) deliverystate.Decision {
+		d := store.Load(k, leader, log, now)
+		if lost := d.Truncated; lost.From < lost.To {
+			s.o.Logger.Warn("the log has lost records that a share group had read; the group will get the new records at these offsets",
+				zap.String("group", k.Group), zap.Stringer("topic_id", k.TopicID), zap.Int32("partition", k.Partition),
+				zap.Int64("first_offset", int64(lost.From)), zap.Int64("last_offset", int64(lost.To-1)))
+		}
+		return d
+	}, done)
 }
 
 // Write does the same as deliverystate.Persister.Write.

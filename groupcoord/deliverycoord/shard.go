@@ -35,10 +35,12 @@ func (sh *shard) Replay(e runtime.Entry, _ bool) error {
 func (sh *shard) EndTransaction(int64, bool) {}
 
 // Loaded implements runtime.Machine. It deletes the states of topics that were deleted while the
-// partition had no leader.
+// partition had no leader, and adds missing epochs.
 func (sh *shard) Loaded(now int64) runtime.Outcome {
 	sh.nextPrune, sh.nextCold = now+sh.s.o.Config.PruneInterval, now+sh.s.o.Config.ColdInterval
-	return sh.deleteTopics()
+	out := sh.deleteTopics()
+	out.Records = append(sh.store.AddEpochs(sh.s.o.LeaderEpoch, now), out.Records...)
+	return out
 }
 
 func (sh *shard) deleteTopics() runtime.Outcome {

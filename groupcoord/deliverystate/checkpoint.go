@@ -35,6 +35,15 @@ type Checkpoint struct {
 // Limit returns the offset after the records that the checkpoint describes.
 func (c Checkpoint) Limit() ids.Offset { return max(c.End, c.FullEnd) }
 
+// truncate returns the checkpoint for the records before an offset.
+func (c Checkpoint) truncate(end ids.Offset) Checkpoint {
+	c.End, c.FullEnd = min(c.End, end), min(c.FullEnd, end)
+	if c.FullEnd <= c.End {
+		c.FullEnd = 0
+	}
+	return c
+}
+
 // The sizes of an encoded Checkpoint in bytes. Only the long form has FullEnd.
 const (
 	shortCheckpoint = 4 * 8

@@ -23,6 +23,9 @@ type Persister interface {
 	// are refused. If the leader epoch is lower than the stored one, the error is FENCED_LEADER_EPOCH. If
 	// the key is not initialized, the error is INVALID_REQUEST. DeliveryCompleteCount is not returned.
 	Read(k Key, leader ids.LeaderEpoch, done func(State, *kerr.Error))
+	// Load is Read for a leader that begins to use the state. `log` has the epochs of its log. The coordinator first
+	// truncates the state where that log diverges from the one to which the state refers. Apache Kafka does not.
+	Load(k Key, leader ids.LeaderEpoch, log Epochs, done func(State, *kerr.Error))
 	// Write merges s into the state. If an epoch of s is lower than the stored one, the error is
 	// FENCED_STATE_EPOCH or FENCED_LEADER_EPOCH, and nothing changes. If the start offset of s is -1, the
 	// stored start offset does not change. If s and the stored state contain the same offset, the higher

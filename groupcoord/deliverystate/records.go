@@ -12,6 +12,7 @@ func (x *stored) snapshot(s State, created, written int64) runtime.Record {
 		SnapshotEpoch: x.snapshotEpoch + 1, StateEpoch: s.StateEpoch, LeaderEpoch: s.LeaderEpoch, StartOffset: s.StartOffset,
 		DeliveryCompleteCount: s.DeliveryCompleteCount, CreateTimestamp: created, WriteTimestamp: written,
 		StateBatches: make([]staterecords.SnapshotBatch, len(s.Batches)), Checkpoint: s.Checkpoint.Encode(),
+		LogEpochs: s.Epochs.encode(),
 	}
 	for i, b := range s.Batches {
 		v.StateBatches[i] = staterecords.SnapshotBatch{FirstOffset: b.First, LastOffset: b.Last, DeliveryState: int8(b.DeliveryState), DeliveryCount: b.DeliveryCount}

@@ -15,6 +15,8 @@ type Decision struct {
 	State State
 	// Records must be committed before the reply is sent.
 	Records []runtime.Record
+	// Truncated has the offsets that Load has removed from the state.
+	Truncated Range
 }
 
 func invalid(message string) Decision {
@@ -31,7 +33,9 @@ var (
 // Initialize returns the decision for a call of Persister.Initialize. The new state keeps the stored
 // leader epoch. Apache Kafka resets the leader epoch to 0, so a Kafka broker that has loaded the new
 // state from the log accepts writes of former leaders.
-func (s *Store) Initialize(k Key, epoch int32, start ids.Offset, now int64) Decision {
+//
+// `current` is the partition's leader epoch in the metadata, or -1. The start offset refers to the log of that epoch.
+func (s *Store) Initialize(k Key, epoch int32, start ids.Offset, current ids.LeaderEpoch, now int64) Decision {
 	if k.Partition < 0 {
 		return negativePartition
 	}
@@ -43,11 +47,10 @@ func (s *Store) Initialize(k Key, epoch int32, start ids.Offset, now int64) Deci
 		}
 		next.snapshotEpoch, leader = x.snapshotEpoch, x.state.LeaderEpoch
 	}
-	complete := int32(0)
-	if start == ids.NoOffset {
-		complete = -1
+	state := State{StateEpoch: epoch, LeaderEpoch: leader, StartOffset: start, DeliveryCompleteCount: -1}
+	if start != ids.NoOffset {
+		state.DeliveryCompleteCount, state.Epochs = 0, onlyEpoch(max(current, leader))
 	}
-	state := State{StateEpoch: epoch, LeaderEpoch: leader, StartOffset: start, DeliveryCompleteCount: complete}
 	return Decision{Records: []runtime.Record{next.snapshot(state, now, now)}}
 }
 
@@ -74,6 +77,25 @@ func (s *Store) Read(k Key, leader ids.LeaderEpoch, now int64) Decision {
 	return d
 }
 
+// Load returns the decision for a call of Persister.Load.
+func (s *Store) Load(k Key, leader ids.LeaderEpoch, log Epochs, now int64) Decision {
+	d := s.Read(k, leader, now)
+	if d.Err != nil || leader == ids.NoEpoch || len(log) == 0 {
+		return d
+	}
+	x := s.byKey[k]
+	known := x.state.Epochs
+	if known.Latest() == log.Latest() || known.Latest().Leader > leader { // in the second case, a newer leader will load the state
+		return d
+	}
+	if end := x.state.End(); d.State.truncate(known.Divergence(log)) {
+		d.Truncated = Range{d.State.End(), end}
+	}
+	d.State.Epochs = slices.Clone(log.last(maxStoredEpochs))
+	d.Records = []runtime.Record{x.snapshot(d.State, now, now)}
+	return d
+}
+
 // Write returns the decision for a call of Persister.Write. An epoch of -1 is not checked.
 func (s *Store) Write(k Key, u State, now int64) Decision {
 	if k.Partition < 0 {
@@ -90,7 +112,7 @@ func (s *Store) Write(k Key, u State, now int64) Decision {
 	case slices.ContainsFunc(u.Batches, func(b Batch) bool { return !b.isRange() }):
 		return notARange
 	}
-	u.LeaderEpoch = x.state.LeaderEpoch // only Read raises the leader epoch
+	u.LeaderEpoch = x.state.LeaderEpoch // only Read and Load raise the leader epoch
 	return Decision{Records: []runtime.Record{s.change(x, u, now)}}
 }
 

@@ -48,6 +48,8 @@ type State struct {
 	DeliveryCompleteCount int32
 	Batches               []Batch // ordered by offset, without overlaps
 	Checkpoint            Checkpoint
+	// Epochs identify the log to which the offsets refer (epochs.go). They are empty if that is not known, and in writes.
+	Epochs Epochs
 }
 
 // Unread returns the state of a partition for which a leader has chosen the start offset, and from which

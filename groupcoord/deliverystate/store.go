@@ -82,6 +82,10 @@ func (s *Store) replaySnapshot(k Key, v *staterecords.ShareSnapshotValue, offset
 			x.state.Batches[i] = Batch{b.FirstOffset, b.LastOffset, DeliveryState(b.DeliveryState), b.DeliveryCount}
 		}
 	}
+	x.state.Epochs, _ = decodeEpochs(v.LogEpochs)             // invalid epochs count as unknown
+	if len(x.state.Epochs) == 0 && len(x.state.Batches) > 0 { // only a leader writes batches
+		x.state.Epochs = onlyEpoch(v.LeaderEpoch)
+	}
 	s.byKey[k] = x
 	s.link(x)
 	s.noteArchiving(k, x.state.Batches)
@@ -111,6 +115,9 @@ func (s *Store) replayUpdate(k Key, v *staterecords.ShareUpdateValue, offset ids
 func (s *State) Apply(u State) {
 	if u.LeaderEpoch != ids.NoEpoch {
 		s.LeaderEpoch = u.LeaderEpoch
+	}
+	if u.LeaderEpoch > s.Epochs.Latest().Leader { // the leader has sent no epochs, as Apache Kafka, and uses the state as it is
+		s.Epochs = onlyEpoch(u.LeaderEpoch)
 	}
 	if u.StartOffset != ids.NoOffset {
 		s.StartOffset = u.StartOffset
@@ -188,6 +195,22 @@ func (s *Store) SnapshotOld(before, now int64) []runtime.Record {
 	var out []runtime.Record
 	for x := s.first; x != nil && x.written < before; x = x.following {
 		out = append(out, x.snapshot(x.state, x.created, now))
+	}
+	return out
+}
+
+// AddEpochs returns a snapshot for each state that has offsets without epochs, as Apache Kafka and earlier releases write
+// them. Their stored leader epoch may be older than an administrator's reset, so they get the partition's present one.
+func (s *Store) AddEpochs(current func(Key) ids.LeaderEpoch, now int64) (out []runtime.Record) {
+	for x := s.first; x != nil; x = x.following {
+		if len(x.state.Epochs) > 0 || x.state.StartOffset == ids.NoOffset {
+			continue
+		}
+		if leader := current(x.key); leader != ids.NoEpoch {
+			next := x.state
+			next.Epochs = onlyEpoch(max(leader, next.LeaderEpoch))
+			out = append(out, x.snapshot(next, x.created, now))
+		}
 	}
 	return out
 }

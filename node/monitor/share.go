@@ -1,6 +1,7 @@
 package monitor
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strconv"
@@ -124,7 +125,8 @@ func askForShareLags(p *Page, shown shownGroups, each func(func(deliverystate.Su
 		b := &backlogs[i]
 		if topic, ok := name(b.TopicID); ok && end.Err == nil {
 			at := groupPartition{b.Group, ids.TopicPartition{Topic: topic, Partition: b.Partition}}
-			out[at] = shareLag{max(0, end.Lag(&states[i])), b.Ranges[0].From, end.Outlook}
+			first := cmp.Or(end.TruncatedStart, &b.Ranges[0].From)
+			out[at] = shareLag{max(0, end.Lag(&states[i])), *first, end.Outlook}
 		}
 	}
 	return out

@@ -18,6 +18,9 @@ const (
 	CheckpointTag Unbound = 1_000_009
 	// BacklogTag of ListOffsets has []backlog.Query, and []backlog.Result in the response.
 	BacklogTag Unbound = 1_000_020
+	// EpochsTag of a partition in ReadShareGroupState has the deliverystate.Epochs of the leader's log. In
+	// ReadShareGroupStateSummary it is empty, and the response has those of the state.
+	EpochsTag Unbound = 1_000_097
 )
 
 // Progress says what a member has done on one broker since its last report.

@@ -306,6 +306,8 @@ type ShareSnapshotValue struct {
 	StateBatches          []SnapshotBatch
 	// Only gregor writes this field, for groups with scheduled jobs. It has a deliverystate.Checkpoint.
 	Checkpoint []byte // tag 10000
+	// Only gregor writes this field. It has the deliverystate.Epochs of the log to which the offsets refer.
+	LogEpochs []byte // tag 10001
 }
 
 // Default sets every field to its default value. Records of versions without a field have this value.
@@ -345,6 +347,12 @@ func (v *ShareSnapshotValue) appendTags(dst []byte, _ int16) []byte {
 			return wire.AppendCompactBytes(dst, v.Checkpoint)
 		})
 	}
+	if len(v.LogEpochs) > 0 {
+		dst[count]++
+		dst = wire.AppendTag(dst, 10001, func(dst []byte) []byte {
+			return wire.AppendCompactBytes(dst, v.LogEpochs)
+		})
+	}
 	return dst
 }
 
@@ -363,6 +371,8 @@ func (v *ShareSnapshotValue) read(r *wire.Reader, version int16) {
 			v.DeliveryCompleteCount = r.Int32()
 		case tag == 10000:
 			v.Checkpoint = r.Bytes(true)
+		case tag == 10001:
+			v.LogEpochs = r.Bytes(true)
 		default:
 			return false
 		}

@@ -49,9 +49,7 @@ func (w *Window) Claim(id string, ranges []Range) error {
 	return nil
 }
 
-// Restore repeats a claim that an earlier leader has granted. The stored state does not say which records that leader
-// has delivered, so the records may be after the end of the window. Restore leaves out the records that are finished or
-// claimed.
+// Restore repeats a claim that an earlier leader has granted. It leaves out the records that are finished or claimed.
 func (w *Window) Restore(id string, ranges []Range) {
 	for _, g := range ranges {
 		w.extend(g.Last+1, record{})

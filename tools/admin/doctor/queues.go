@@ -69,7 +69,6 @@ func (e *examination) queues(ctx context.Context) {
 		checks.discardedJobs(e.now)
 		checks.hungWorkers()
 	}
-	e.queuesBeyondTheLog(ctx, e.answering, backlogs, byGroup)
 	backlogs = slices.DeleteFunc(backlogs, func(b backlog) bool { return e.mirrored[b.topic] }) // their members work at the source
 	for _, b := range backlogs {
 		queueChecks{e.Report, b.group, byGroup[b.group]}.waitingJobs(ctx, e.answering, b, states[b.group] != "Empty", e.now)
