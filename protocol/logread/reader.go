@@ -151,3 +151,48 @@ func (r Reader) List(ctx context.Context, positions []Position, timestamps ...in
 	}
 	return out
 }
+
+// EpochEnd is the offset after the records of a leader epoch, which is valid unless Err is set. It is -1 if it is not known.
+type EpochEnd struct {
+	Offset int64
+	Err    error
+}
+
+// EpochEnds asks where the epoch LastEpoch of each position ends. It sends at most one request, without the positions that
+// have no LastEpoch. An offset after that end refers to records that the log has lost (KIP-320).
+func (r Reader) EpochEnds(ctx context.Context, positions []Position) []EpochEnd {
+	out := make([]EpochEnd, len(positions))
+	req, topics, open := kmsg.NewPtrOffsetForLeaderEpochRequest(), map[string]int{}, map[ids.TopicPartition]*EpochEnd{}
+	req.Version, req.ReplicaID = 3, -1
+	for i, at := range positions {
+		if out[i].Offset = -1; at.LastEpoch == nil {
+			continue
+		}
+		if _, ok := topics[at.Topic]; !ok {
+			topics[at.Topic] = len(req.Topics)
+			req.Topics = append(req.Topics, kmsg.OffsetForLeaderEpochRequestTopic{Topic: at.Topic})
+		}
+		p, t := kmsg.NewOffsetForLeaderEpochRequestTopicPartition(), &req.Topics[topics[at.Topic]]
+		p.Partition, p.CurrentLeaderEpoch, p.LeaderEpoch = at.Partition, at.LeaderEpoch, *at.LastEpoch
+		t.Partitions, open[ids.TopicPartition{Topic: at.Topic, Partition: at.Partition}] = append(t.Partitions, p), &out[i]
+	}
+	if len(open) == 0 {
+		return out
+	}
+	resp, err := send[*kmsg.OffsetForLeaderEpochResponse](ctx, r, req)
+	for _, e := range open {
+		e.Err = cmp.Or(err, ErrNoAnswer)
+	}
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			switch e := open[ids.TopicPartition{Topic: t.Topic, Partition: p.Partition}]; {
+			case e == nil:
+			case resp.Version < 3 && p.ErrorCode == kerr.ClusterAuthorizationFailed.Code: // Kafka before 2.3 answers only brokers
+				e.Err = nil
+			default:
+				*e = EpochEnd{p.EndOffset, kerr.ErrorForCode(p.ErrorCode)}
+			}
+		}
+	}
+	return out
+}

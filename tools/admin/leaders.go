@@ -119,19 +119,10 @@ func (l *Leaders) Range(ctx context.Context, partition int32, wait time.Duration
 // EndOfEpoch returns the offset after the records of a leader epoch, or -1 if the leader does not report it.
 func (l *Leaders) EndOfEpoch(ctx context.Context, partition int32, wait time.Duration, epoch int32) (end int64, err error) {
 	err = l.Do(ctx, partition, wait, func(leader *kgo.Broker, at logread.Position) error {
-		req := &kmsg.OffsetForLeaderEpochRequest{ReplicaID: -1, Topics: []kmsg.OffsetForLeaderEpochRequestTopic{{Topic: at.Topic,
-			Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{{Partition: partition, CurrentLeaderEpoch: at.LeaderEpoch, LeaderEpoch: epoch}}}}}
-		resp, err := req.RequestWith(ctx, leader)
-		if err != nil || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-			return cmp.Or(err, ErrNoAnswer)
-		}
-		p := resp.Topics[0].Partitions[0]
-		if resp.Version < 3 && p.ErrorCode == kerr.ClusterAuthorizationFailed.Code { // Kafka before 2.3 answers only brokers
-			end = -1
-			return nil
-		}
-		end = p.EndOffset
-		return kerr.ErrorForCode(p.ErrorCode)
+		at.LastEpoch = &epoch
+		found := logread.Reader{Send: leader.Request}.EpochEnds(ctx, []logread.Position{at})[0]
+		end = found.Offset
+		return found.Err
 	})
 	return end, err
 }

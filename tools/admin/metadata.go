@@ -135,6 +135,14 @@ func (ts Topics) CheckLeader(tp ids.TopicPartition) error {
 	return nil
 }
 
+// LeaderEpoch returns the present epoch of a partition, or -1. A commit that has it lets consumers notice a later truncation.
+func (ts Topics) LeaderEpoch(tp ids.TopicPartition) int32 {
+	if ts.CheckLeader(tp) != nil {
+		return -1
+	}
+	return ts[tp.Topic].Partitions[tp.Partition].LeaderEpoch
+}
+
 // noLeaderError is kerr.LeaderNotAvailable with the fix.
 type noLeaderError struct{ replicas []int32 }
 

@@ -61,6 +61,8 @@ type NewOffset struct {
 	Error     string `json:"error,omitempty"` // the text of Err
 	Requested int64  `json:"-"`
 	Err       error  `json:"-"`
+
+	leaderEpoch int32 // of the log to which Offset refers
 }
 
 func (n *NewOffset) fail(err error) { n.Offset, n.Err, n.Error = -1, err, err.Error() }
@@ -113,7 +115,9 @@ func (t *Target) NewOffsets(ctx context.Context, cl *kgo.Client,
 		if !ok {
 			previous.Offset = -1
 		}
-		offsets = append(offsets, t.newOffset(tp, previous, logs[tp]))
+		n := t.newOffset(tp, previous, logs[tp])
+		n.leaderEpoch = topics.LeaderEpoch(tp)
+		offsets = append(offsets, n)
 	}
 	return offsets, nil
 }
@@ -168,7 +172,7 @@ func (r *Reset) Commit(ctx context.Context, cl *kgo.Client) {
 	wanted := kadm.Offsets{}
 	for _, n := range r.Partitions {
 		if n.Err == nil {
-			wanted.AddOffset(n.Topic, n.Partition, n.Offset, -1)
+			wanted.AddOffset(n.Topic, n.Partition, n.Offset, n.leaderEpoch)
 		}
 	}
 	if r.Executed = true; len(wanted) == 0 {

@@ -86,9 +86,24 @@ func (g *groupOffsets) committed(p partition) int64 {
 	return -1
 }
 
-// start returns the committed offset of a partition, if the log has it.
+// epoch returns the leader epoch of a committed offset, or -1.
+func (g *groupOffsets) epoch(p partition) int32 {
+	if g != nil {
+		if found, ok := g.found.Lookup(p.topic, p.id); ok {
+			return found.LeaderEpoch
+		}
+	}
+	return -1
+}
+
+// start returns the committed offset of a partition if the log has it, or the offset to which the log was truncated since.
 func (g *groupOffsets) start(p partition, log logOffsets) (offset int64, ok bool) {
-	switch offset = g.committed(p); {
+	offset = g.committed(p)
+	if offset >= log.start && log.isTruncatedBefore(offset) {
+		command.Notice("%v: the log was truncated from offset %d to %d, so the group continues there", p, offset, log.epochEnd)
+		offset = log.epochEnd
+	}
+	switch {
 	case offset < 0:
 		return 0, false
 	case offset < log.start || offset > log.end && !g.committedOnly:
@@ -98,15 +113,15 @@ func (g *groupOffsets) start(p partition, log logOffsets) (offset int64, ok bool
 	return offset, true
 }
 
-// mark records that everything before an offset is printed.
-func (g *groupOffsets) mark(p partition, offset int64) {
+// mark records that everything before an offset is printed, in the log that the leader of an epoch has.
+func (g *groupOffsets) mark(p partition, offset int64, epoch int32) {
 	if g == nil {
 		return
 	}
 	if g.printed == nil {
 		g.printed = kadm.Offsets{}
 	}
-	g.printed.AddOffset(p.topic, p.id, offset, -1)
+	g.printed.AddOffset(p.topic, p.id, offset, epoch)
 }
 
 func (g *groupOffsets) commitIfDue(ctx context.Context, cl *kgo.Client) error {

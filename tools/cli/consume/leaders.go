@@ -53,7 +53,8 @@ func (r *reader) addCursors(t kmsg.MetadataResponseTopic, from position) {
 		}
 		if !r.seen[key] && (r.partitions == nil || slices.Contains(r.partitions, p.Partition)) {
 			r.seen[key] = true
-			r.cursors[key] = &cursor{partition: key, topicID: t.TopicID, leader: p.Leader, epoch: p.LeaderEpoch, from: from}
+			r.cursors[key] = &cursor{partition: key, topicID: t.TopicID, leader: p.Leader, epoch: p.LeaderEpoch, from: from,
+				nextEpoch: r.offsets.epoch(key)}
 		}
 	}
 }

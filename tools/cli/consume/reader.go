@@ -53,12 +53,16 @@ type cursor struct {
 	started       bool        // next and end are known
 	listed        bool        // next is within the log; false again after OFFSET_OUT_OF_RANGE
 	next, end     int64       // the offsets to print are in [next, end)
+	nextEpoch     int32       // the leader epoch to whose log next refers, or the committed offset before the start; -1 if it is not known
 	search        *tailSearch // not nil while [next, end) is a window of the search, and is not printed
 	stop          int64       // the offset of --until; -1 while the search is for that offset
 
 	byleader.Attempts
 	told bool // the user knows of the failure
 }
+
+// hasNewLeader reports whether the log may have lost records before the cursor's offset.
+func (c *cursor) hasNewLeader() bool { return 0 <= c.nextEpoch && c.nextEpoch < c.epoch }
 
 // reader prints partitions up to --until, which is at most the end that they had at its start, or without end. It sends
 // Fetch requests itself, because kgo's consumer shows neither temporary errors, nor that it has passed offsets without records.
@@ -117,6 +121,9 @@ func (r *reader) Leader(_ context.Context, c *cursor) (int32, bool) {
 
 // Request lists offsets before it fetches records.
 func (r *reader) Request(broker int32, cursors []*cursor) byleader.Request[*cursor] {
+	for _, c := range cursors {
+		c.listed = c.listed && !(c.started && c.hasNewLeader())
+	}
 	if slices.ContainsFunc(cursors, func(c *cursor) bool { return !c.listed }) {
 		cursors = slices.DeleteFunc(cursors, func(c *cursor) bool { return c.listed })
 	}
@@ -179,6 +186,7 @@ func (r *reader) advance(res *result, sentAt time.Time) {
 		r.fail(c, sentAt, res.err)
 		return
 	}
+	c.nextEpoch = res.epoch
 	if r.located != nil {
 		r.located[c.partition], res.next = c.next, -1
 		delete(r.cursors, c.partition)
@@ -264,8 +272,12 @@ func (r *reader) begin(c *cursor, offset int64) {
 	}
 }
 
-// place sets a cursor to its first offset or, after OFFSET_OUT_OF_RANGE, to the next one that exists.
+// place sets a cursor to its first offset or, after OFFSET_OUT_OF_RANGE or an election, to the next one that exists.
 func (r *reader) place(c *cursor, log logOffsets) error {
+	kept := log.end // the records before this offset are those that the cursor has passed
+	if log.epochEnd >= 0 {
+		kept = log.epochEnd
+	}
 	switch {
 	case !c.started:
 		return r.placeStop(c, log)
@@ -276,11 +288,12 @@ func (r *reader) place(c *cursor, log logOffsets) error {
 		} else {
 			r.errs = append(r.errs, errors.New(text))
 		}
-	case c.next > log.end && r.follow:
-		command.Notice("%v: the log was truncated from offset %d to %d", c.partition, c.next, log.end)
-		c.next = log.end
-	case c.next > log.end:
-		return logread.Permanent(fmt.Errorf("the log was truncated to offset %d", log.end))
+	case c.next > kept && r.follow:
+		command.Notice("%v: the log was truncated from offset %d to %d", c.partition, c.next, kept)
+		c.next = kept
+	case c.next > kept:
+		return logread.Permanent(fmt.Errorf("the log was truncated to offset %d", kept))
+	case c.hasNewLeader():
 	default: // listing again is no progress
 		c.listed = true
 		return kerr.OffsetNotAvailable
@@ -300,9 +313,9 @@ func (r *reader) printRecords(ctx context.Context, res *result) error {
 	}
 	switch {
 	case err == nil && res.next >= 0:
-		r.offsets.mark(res.partition, res.next)
+		r.offsets.mark(res.partition, res.next, res.epoch)
 	case printed > 0:
-		r.offsets.mark(res.partition, res.records[printed-1].Offset+1)
+		r.offsets.mark(res.partition, res.records[printed-1].Offset+1, res.epoch)
 	}
 	return err
 }

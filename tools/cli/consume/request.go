@@ -31,6 +31,7 @@ type request struct {
 
 type result struct {
 	partition
+	epoch   int32 // of the leader that was asked
 	err     error
 	offsets logOffsets
 	records []*kgo.Record
@@ -39,18 +40,25 @@ type result struct {
 
 // logOffsets are the offsets of a log. atTime and atStopTime are -1 if no record is as late as the time of --from, or --until.
 // highWatermark is listed only if --from is an offset and an open transaction may begin before it, at `end`.
-type logOffsets struct{ start, end, atTime, atStopTime, highWatermark int64 }
+// epochEnd is where the cursor's nextEpoch ends, or -1 if that is the present epoch or is not known.
+type logOffsets struct{ start, end, atTime, atStopTime, highWatermark, epochEnd int64 }
+
+// isTruncatedBefore reports whether the log has lost the record before an offset of the cursor's nextEpoch.
+func (l logOffsets) isTruncatedBefore(offset int64) bool {
+	return l.epochEnd >= 0 && l.epochEnd < offset
+}
 
 func (q request) send(ctx context.Context) (results []result) {
 	var positions []logread.Position
 	for _, c := range q.cursors {
-		results = append(results, result{partition: c.partition, next: c.next})
+		results = append(results, result{partition: c.partition, epoch: c.epoch, next: c.next})
 		positions = append(positions, logread.Position{Topic: c.topic, TopicID: c.topicID, Partition: c.id, LeaderEpoch: c.epoch, Offset: c.next, MaxBytes: partitionBytes})
 	}
 	if q.cursors[0].listed {
 		q.fetch(ctx, positions, results)
 	} else {
 		q.list(ctx, positions, results)
+		q.findEpochEnds(ctx, positions, results)
 	}
 	return results
 }
@@ -77,6 +85,17 @@ func (q request) list(ctx context.Context, positions []logread.Position, results
 		for i, l := range q.List(ctx, positions, logread.End) {
 			results[i].offsets.highWatermark, results[i].err = l.Offsets[0], cmp.Or(results[i].err, l.Err)
 		}
+	}
+}
+
+func (q request) findEpochEnds(ctx context.Context, positions []logread.Position, results []result) {
+	for i, c := range q.cursors {
+		if c.hasNewLeader() && results[i].err == nil {
+			positions[i].LastEpoch = &c.nextEpoch
+		}
+	}
+	for i, end := range q.EpochEnds(ctx, positions) {
+		results[i].offsets.epochEnd, results[i].err = end.Offset, cmp.Or(results[i].err, end.Err)
 	}
 }
 

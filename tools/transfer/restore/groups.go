@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/protocol/logread"
 	"github.com/gregorbroker/gregor/tools/admin"
 	"github.com/gregorbroker/gregor/tools/admin/share"
@@ -118,13 +119,18 @@ func (r *restorer) commit(ctx context.Context, t *Copied, group string, list []a
 	if !r.Execute {
 		return nil
 	}
+	present, err := admin.DescribeTopics(ctx, r.cl, []string{t.Topic})
+	if err != nil {
+		return err
+	}
 	var commits kadm.Offsets
 	var starts []share.Start
 	for _, o := range list {
 		if o.Queue {
 			starts = append(starts, share.Start{Topic: t.Topic, Partition: o.Partition, Start: o.Offset})
 		} else {
-			commits.Add(kadm.Offset{Topic: t.Topic, Partition: o.Partition, At: o.Offset, LeaderEpoch: -1, Metadata: o.Metadata})
+			epoch := present.LeaderEpoch(ids.TopicPartition{Topic: t.Topic, Partition: o.Partition})
+			commits.Add(kadm.Offset{Topic: t.Topic, Partition: o.Partition, At: o.Offset, LeaderEpoch: epoch, Metadata: o.Metadata})
 		}
 	}
 	if starts != nil {
