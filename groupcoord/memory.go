@@ -28,7 +28,7 @@ func (s *shard) Measure() {
 	}
 	s.setModernMembers(members - s.classic.Members())
 	ofGroups += groups*groupBytes + (groups-s.classic.Len())*modernBytes + s.share.States()*shareStateBytes
-	s.groupsPart.Set(s.s.tables.Groups, groups, ofGroups+s.offsets.Bytes())
+	s.groupsPart.Set(s.s.tables.Groups, groups, max(0, ofGroups+s.offsets.Bytes()-s.overdue.bytes))
 	s.membersPart.Set(s.s.tables.Members, members, ofMembers+members*memberBytes)
 }
 

@@ -16,6 +16,8 @@ const sweepGroups = 256
 type sweep struct {
 	next int64    // ms, when the next sweep begins
 	left []string // groups that the current sweep has not examined yet
+	// makesRoom is true in the second part of a sweep, in which `left` has the groups that lose their overdue offsets.
+	makesRoom bool
 
 	// unread has the topics that a group with members has stopped reading, with Retention.Since at the first sweep that found
 	// them so. Otherwise each rebalance would restart their retention time. Each sweep carries over the entries that still
@@ -27,31 +29,38 @@ type groupTopic struct{ group, topic string }
 
 // unreadSince implements offsets.Expiration.UnreadSince.
 func (w *sweep) unreadSince(id string, g group, topic string) (int64, bool) {
+	since, isUnread := w.knownUnreadSince(id, g, topic)
+	if !g.IsEmpty() && !g.Subscribed(topic) {
+		if w.unread == nil {
+			w.unread = map[groupTopic]int64{}
+		}
+		w.unread[groupTopic{id, topic}] = since
+	}
+	return since, isUnread
+}
+
+// knownUnreadSince is unreadSince without an effect on later sweeps.
+func (w *sweep) knownUnreadSince(id string, g group, topic string) (int64, bool) {
 	if g.Subscribed(topic) {
 		return 0, false
 	}
 	rule := g.Retention()
-	if g.IsEmpty() {
-		return rule.Since, !rule.Unlimited
+	if !g.IsEmpty() {
+		for _, known := range []map[groupTopic]int64{w.unread, w.unreadBefore} {
+			if since, found := known[groupTopic{id, topic}]; found {
+				return since, !rule.Unlimited
+			}
+		}
 	}
-	key := groupTopic{id, topic}
-	since, found := w.unreadBefore[key]
-	if !found {
-		since = rule.Since
-	}
-	if w.unread == nil {
-		w.unread = map[groupTopic]int64{}
-	}
-	w.unread[key] = since
-	return since, !rule.Unlimited
+	return rule.Since, !rule.Unlimited
 }
 
-// nextSweep returns when the sweep continues. A shard without groups needs no sweep.
+// nextSweep returns when the sweep continues. A shard without groups needs one only to forget its overdue offsets.
 func (s *shard) nextSweep() (int64, bool) {
 	if len(s.sweep.left) > 0 {
 		return 0, true
 	}
-	return s.sweep.next, slices.ContainsFunc(s.kinds, func(k groupKind) bool { return k.Len() > 0 })
+	return s.sweep.next, s.overdue.bytes > 0 || slices.ContainsFunc(s.kinds, func(k groupKind) bool { return k.Len() > 0 })
 }
 
 // sweepStep examines some groups. The deletions are independent of each other.
@@ -61,7 +70,7 @@ func (s *shard) sweepStep(now int64) runtime.Outcome {
 		if now < w.next {
 			return runtime.Outcome{}
 		}
-		w.left = s.groupIDs()
+		w.left, w.makesRoom = s.groupIDs(), false
 		w.unread, w.unreadBefore = nil, w.unread
 		w.next = now + s.cfg.OffsetsRetentionCheck
 	}
@@ -73,6 +82,9 @@ func (s *shard) sweepStep(now int64) runtime.Outcome {
 	}
 	if w.left = w.left[n:]; len(w.left) == 0 {
 		w.left = nil
+		if !w.makesRoom {
+			w.left, w.makesRoom = s.selectExcess(s.finishOverdue()), true
+		}
 	}
 	return runtime.Outcome{Records: out, Split: true}
 }
@@ -80,15 +92,32 @@ func (s *shard) sweepStep(now int64) runtime.Outcome {
 // expired returns the tombstones of a group's expired offsets, and of the group itself
 // if it is empty and has no other offsets.
 func (s *shard) expired(id string, now int64) []runtime.Record {
-	_, g := s.find(id)
-	if g == nil || g.Retention().Permanent {
-		return nil
-	}
-	unreadSince := func(topic string) (int64, bool) { return s.sweep.unreadSince(id, g, topic) }
-	out, all := s.offsets.Expired(id, offsets.Expiration{Time: s.cfg.OffsetsRetention, UnreadSince: unreadSince}, now)
+	out, all := s.findExpired(id, now, s.cfg.KeepsOverdueOffsets && !s.sweep.makesRoom)
 	s.count.expired.Add(uint64(len(out)))
-	if all && g.IsEmpty() {
+	if _, g := s.find(id); all && g.IsEmpty() {
 		out = append(out, g.Tombstones()...)
 	}
 	return out
+}
+
+// findExpired has the results of offsets.Store.Expired, and records the overdue offsets that it keeps.
+func (s *shard) findExpired(id string, now int64, keepsOverdue bool) (out []runtime.Record, all bool) {
+	_, g := s.find(id)
+	if g == nil || g.Retention().Permanent {
+		return nil, false
+	}
+	kept := overdueGroup{id: id}
+	out, all = s.offsets.Expired(id, offsets.Expiration{
+		Time:        s.cfg.OffsetsRetention,
+		UnreadSince: func(topic string) (int64, bool) { return s.sweep.unreadSince(id, g, topic) },
+		Keeps: func(o offsets.Overdue) bool {
+			keeps := keepsOverdue && s.keepsOverdue(o)
+			if keeps {
+				kept.add(o)
+			}
+			return keeps
+		},
+	}, now)
+	s.addOverdue(kept, len(out))
+	return out, all
 }

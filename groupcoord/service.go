@@ -63,8 +63,11 @@ type Options struct {
 	// LogEnds looks up the partitions of backlogs, on this or other brokers. It returns at once. Later,
 	// it calls the callback `done` on another goroutine, with one result for each backlog.
 	LogEnds func(backlogs []deliverystate.Backlog, done func([]LogEnd))
-	Clock   Clock
-	Logger  *zap.Logger
+	// LogStarts is like LogEnds, for the start offsets of partitions. The result lacks those that are not known.
+	// Only Config.KeepsOverdueOffsets needs it.
+	LogStarts func(partitions []ids.TopicPartition, done func(map[ids.TopicPartition]ids.Offset))
+	Clock     Clock
+	Logger    *zap.Logger
 	// NewUUID returns the random part of new member ids.
 	NewUUID func() string
 	// Tables count the groups and members. They may be nil.
@@ -116,6 +119,7 @@ type Service struct {
 	streamsConfig    streams.Config
 	streamsProtocol  func() bool
 	logEnds          func([]deliverystate.Backlog, func([]LogEnd))
+	logStarts        func([]ids.TopicPartition, func(map[ids.TopicPartition]ids.Offset))
 	count            counters
 }
 
@@ -131,6 +135,7 @@ func New(o Options) *Service {
 	if s.streamsProtocol = o.Streams.Enabled; s.streamsProtocol == nil {
 		s.streamsProtocol = func() bool { return true }
 	}
+	s.logStarts = o.LogStarts
 	s.streamsConfig = s.cfg.streamsGroups(o.Streams.Settings)
 	s.count.rebalances = make([]atomic.Uint64, len(kindTable))
 	s.consumerConfig = s.cfg.consumers(o.Settings)

@@ -36,6 +36,7 @@ type shard struct {
 	settlements   settlements
 	loaded        bool
 	sweep         sweep
+	overdue       overdueOffsets
 	loggedUnknown map[int16]struct{} // record types for which a skipped record was already logged
 
 	groupsPart, membersPart fair.Part
@@ -195,6 +196,7 @@ func (s *shard) Loaded(now int64) runtime.Outcome {
 		k.Loaded(s.context(now))
 	}
 	s.loaded = true
+	s.measureOverdue(now)
 	s.settleSoon(s.claims.Unsettled())
 	out := s.classic.outcome(s.classic.Loaded(now), nil)
 	out.Records = append(out.Records, s.keeper.keepMissed()...) // before the first request
@@ -256,6 +258,7 @@ func (s *shard) Unloaded() {
 	s.groupsPart.Set(s.s.tables.Groups, 0, 0)
 	s.membersPart.Set(s.s.tables.Members, 0, 0)
 	s.setModernMembers(0)
+	s.setOverdueBytes(0)
 	s.classic.unload()
 	for i, k := range s.kinds {
 		s.count.rebalances[i].Add(k.Rebalances())

@@ -19,6 +19,7 @@ type counters struct {
 	committed, expired, deleted atomic.Uint64   // offsets
 	rebalances                  []atomic.Uint64 // in the order of kindTable
 	modernMembers               atomic.Int64    // of consumer, share and streams groups
+	overdueBytes                atomic.Int64    // of the loaded shards
 }
 
 // Stats are the metrics of the coordinator: kafka.server:type=group-coordinator-metrics
@@ -97,6 +98,7 @@ type GroupOffset struct {
 
 // EachGroup calls the function f for every group of the loaded partitions, on the caller's goroutine.
 // The groups have no particular order. Groups that are created or deleted meanwhile may be missed.
+// Offsets that are kept beyond their retention time are left out, and so are groups that have nothing else.
 // The function f must not keep GroupInfo.Offsets, whose memory is used again.
 func (s *Service) EachGroup(f func(GroupInfo)) {
 	var chunk groupInfos
@@ -120,6 +122,7 @@ type groupInfos struct {
 }
 
 func (l *groupInfos) add(sh *shard, names []string) {
+	now := sh.s.clock.ExpiryTime()
 	for _, id := range names {
 		_, g := sh.find(id)
 		if g == nil {
@@ -134,6 +137,9 @@ func (l *groupInfos) add(sh *shard, names []string) {
 		first := len(l.offsets)
 		l.offsets = slices.Grow(l.offsets, sh.offsets.CountOf(id))
 		sh.offsets.EachOf(id, func(topic string, partition int32, c offsets.Committed) {
+			if sh.isAbandoned(id, g, topic, &c, now) {
+				return
+			}
 			if topic != last.Topic {
 				last.IsSubscribed = info.Members > 0 && g.Subscribed(topic)
 			}
@@ -142,6 +148,8 @@ func (l *groupInfos) add(sh *shard, names []string) {
 			info.LastCommit = max(info.LastCommit, c.CommitTime)
 		})
 		info.Offsets = l.offsets[first:]
-		l.groups = append(l.groups, info)
+		if len(info.Offsets) > 0 || info.Members > 0 || sh.offsets.CountOf(id) == 0 {
+			l.groups = append(l.groups, info)
+		}
 	}
 }

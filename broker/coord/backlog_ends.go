@@ -123,8 +123,8 @@ func (q leaderQueries) setCounts(counts []backlog.Result) {
 	}
 }
 
-// latestOffsetsRequest returns a request for the high watermarks of partitions.
-func latestOffsetsRequest(partitions []ids.TopicPartition) *kmsg.ListOffsetsRequest {
+// listOffsetsRequest returns a request for the same timestamp in all partitions.
+func listOffsetsRequest(partitions []ids.TopicPartition, timestamp int64) *kmsg.ListOffsetsRequest {
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.Version = listOffsetsVersion
 	named := map[ids.TopicPartition]bool{} // several groups may read a partition, but a request may name it only once
@@ -139,7 +139,7 @@ func latestOffsetsRequest(partitions []ids.TopicPartition) *kmsg.ListOffsetsRequ
 			req.Topics = append(req.Topics, kmsg.ListOffsetsRequestTopic{Topic: tp.Topic})
 		}
 		t, p := &req.Topics[topics[tp.Topic]], kmsg.NewListOffsetsRequestTopicPartition()
-		p.Partition, p.Timestamp = tp.Partition, replica.Latest
+		p.Partition, p.Timestamp = tp.Partition, timestamp
 		t.Partitions = append(t.Partitions, p)
 	}
 	return req
@@ -147,7 +147,7 @@ func latestOffsetsRequest(partitions []ids.TopicPartition) *kmsg.ListOffsetsRequ
 
 // request sets the results for partitions that another broker leads.
 func (l *logEnds) request(ctx context.Context, leader ids.NodeID, q leaderQueries) {
-	req := latestOffsetsRequest(q.partitions)
+	req := listOffsetsRequest(q.partitions, replica.Latest)
 	backlog.QueriesTag.Set(&req.UnknownTags, q.queries)
 	answer, err := l.peers.do(ctx, leader, req)
 	if err != nil {

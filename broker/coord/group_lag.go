@@ -3,6 +3,7 @@ package coord
 import (
 	"context"
 	"maps"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -14,7 +15,21 @@ import (
 // HighWatermarks asks the leaders of partitions for their high watermarks. The result lacks the partitions whose
 // leader has answered with an error, or has not answered when ctx ends.
 func (g *Groups) HighWatermarks(ctx context.Context, list []ids.TopicPartition) map[ids.TopicPartition]ids.Offset {
-	return askLeaders(ctx, g.ends, list, func(tp ids.TopicPartition) ids.TopicPartition { return tp }, g.ends.highWatermarks)
+	return g.listOffsets(ctx, list, replica.Latest)
+}
+
+// logStarts is like HighWatermarks, for the start offsets.
+func (g *Groups) logStarts(list []ids.TopicPartition, timeout time.Duration) map[ids.TopicPartition]ids.Offset {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
+	return g.listOffsets(ctx, list, replica.Earliest)
+}
+
+func (g *Groups) listOffsets(ctx context.Context, list []ids.TopicPartition, timestamp int64) map[ids.TopicPartition]ids.Offset {
+	ask := func(ctx context.Context, leader ids.NodeID, led []ids.TopicPartition) map[ids.TopicPartition]ids.Offset {
+		return g.ends.listOffsets(ctx, leader, led, timestamp)
+	}
+	return askLeaders(ctx, g.ends, list, func(tp ids.TopicPartition) ids.TopicPartition { return tp }, ask)
 }
 
 // RecordTimes asks the leaders of partitions for the timestamps at positions, see backlog.RecordTimes. The result lacks
@@ -49,19 +64,19 @@ func askLeaders[K comparable, V any](ctx context.Context, l *logEnds, keys []K, 
 	return all
 }
 
-func (l *logEnds) highWatermarks(ctx context.Context, leader ids.NodeID, list []ids.TopicPartition) map[ids.TopicPartition]ids.Offset {
+func (l *logEnds) listOffsets(ctx context.Context, leader ids.NodeID, list []ids.TopicPartition, timestamp int64) map[ids.TopicPartition]ids.Offset {
 	found := make(map[ids.TopicPartition]ids.Offset, len(list))
 	if leader == l.Node {
 		for _, tp := range list {
 			if p, err := l.Replicas.Get(tp); err == nil && !p.Stalled() && ctx.Err() == nil {
-				if end, _, err := p.ListOffset(replica.Latest, replica.Uncommitted, ids.NoEpoch); err == nil {
-					found[tp] = end.Offset
+				if at, _, err := p.ListOffset(timestamp, replica.Uncommitted, ids.NoEpoch); err == nil {
+					found[tp] = at.Offset
 				}
 			}
 		}
 		return found
 	}
-	resp, err := l.peers.do(ctx, leader, latestOffsetsRequest(list))
+	resp, err := l.peers.do(ctx, leader, listOffsetsRequest(list, timestamp))
 	if err != nil {
 		return nil
 	}

@@ -77,6 +77,9 @@ func NewGroups(o GroupOptions) *Groups {
 		LogEnds: func(list []deliverystate.Backlog, done func([]groupcoord.LogEnd)) {
 			go func() { done(g.LogEnds(list, timeout)) }()
 		},
+		LogStarts: func(list []ids.TopicPartition, done func(map[ids.TopicPartition]ids.Offset)) {
+			go func() { done(g.logStarts(list, timeout)) }()
+		},
 		Streams: streams,
 		Clock:   runtime.SystemClock{Wall: o.Now, Expiry: o.ExpiryTime},
 		Logger:  o.Logger,
@@ -158,6 +161,7 @@ func GroupConfig(v *configs.Values) groupcoord.Config {
 	c.OffsetsCompression = v.Int(prop.OffsetsTopicCompressionCodec)
 	c.OffsetMetadataMaxBytes = v.Int(prop.OffsetMetadataMaxBytes)
 	c.OffsetsRetention = int64(v.Int(prop.OffsetsRetentionMinutes)) * 60_000
+	c.KeepsOverdueOffsets = !v.IsSet(prop.OffsetsRetentionMinutes)
 	c.OffsetsRetentionCheck = v.Long(prop.OffsetsRetentionCheckIntervalMs)
 	c.OffsetsLoadBufferBytes = v.Int(prop.OffsetsLoadBufferSize)
 	c.OffsetsCommitTimeout = v.Int(prop.OffsetsCommitTimeoutMs)

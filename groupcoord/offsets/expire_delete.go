@@ -71,6 +71,16 @@ type Expiration struct {
 	Time int64 // ms, offsets.retention.minutes
 	// UnreadSince returns the time, in ms, since which no member reads the topic; false if its offsets must be kept.
 	UnreadSince func(topic string) (int64, bool)
+	// Keeps reports whether an offset is kept although its retention time has passed. It may be nil. It is not asked
+	// if the client has set an expiry time.
+	Keeps func(Overdue) bool
+}
+
+// Overdue is an offset whose retention time has passed.
+type Overdue struct {
+	ids.TopicPartition
+	*Committed
+	Since int64 // ms, when the retention time began
 }
 
 // Expired returns the tombstones of the group's offsets that have expired. The second result is true
@@ -86,7 +96,7 @@ func (s *Store) Expired(group string, a Expiration, now int64) (out []runtime.Re
 		parts := s.groups[group][topic]
 		for _, n := range parts.sorted() {
 			p := offsetKey{group, topic, n}
-			if c := parts[n]; !a.expired(c, since, now) || s.unstable(p) {
+			if c := parts[n]; s.unstable(p) || !a.expired(p, c, since, now) {
 				all = false
 				continue
 			}
@@ -96,11 +106,12 @@ func (s *Store) Expired(group string, a Expiration, now int64) (out []runtime.Re
 	return out, all
 }
 
-func (a *Expiration) expired(c *Committed, unreadSince, now int64) bool {
+func (a *Expiration) expired(p offsetKey, c *Committed, unreadSince, now int64) bool {
 	if c.ExpireTime != -1 { // the client has set an expiry time
 		return now >= c.ExpireTime
 	}
-	return now-max(unreadSince, c.CommitTime) >= a.Time
+	o := Overdue{ids.TopicPartition{Topic: p.topic, Partition: p.partition}, c, max(unreadSince, c.CommitTime)}
+	return now-o.Since >= a.Time && (a.Keeps == nil || !a.Keeps(o))
 }
 
 // TopicDeleted returns the tombstones of the offsets of a deleted topic. Offsets committed

@@ -20,3 +20,11 @@ func sizeOfTopic(topic string, partitions int) int {
 func (s *Store) Bytes() int {
 	return s.bytes + len(s.openProducers)*pendingBytes + s.kept.count*keptBytes
 }
+
+// Bytes returns about the memory of the offset, and of its topic if `withTopic` is true.
+func (o Overdue) Bytes(withTopic bool) int {
+	if withTopic {
+		return sizeOfTopic(o.Topic, 1) + len(o.Metadata)
+	}
+	return offsetBytes + len(o.Metadata)
+}
