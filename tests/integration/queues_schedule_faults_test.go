@@ -141,24 +141,3 @@ func TestQueueScheduleOutlastsAbortsAndCompaction(t *testing.T) {
 		c.awaitStats(func(s extensions.ShareStats) bool { return s.Start == 5006 })
 	})
 }
-
-func TestQueueAheadOfItsLogIsFound(t *testing.T) {
-	rig.Run(t, func(t *testing.T) {
-		r := rig.Start(t, rig.Options{Nodes: 5, Properties: map[string]string{"share.coordinator.state.topic.replication.factor": "5", "offsets.topic.replication.factor": "5"}})
-		r.CreateTopic("jobs", map[string]string{"min.insync.replicas": "1", "unclean.leader.election.enable": "true"}, []int32{4, 5})
-		c := newOrderCluster(r, deliverAtSetting, "true")
-		c.produceAt("a", msIn(time.Hour))
-		c.Stop(5)
-		c.produce("bcd")
-		c.finishMany(3)
-		c.Stop(4)
-		c.Restart(5)
-		c.Client = c.client()
-		c.produce("e")
-		c.nothingFor("x", 5*time.Second)
-		c.wantDoctor("will skip up to 2 new jobs")
-		c.leave("x")
-		c.share("reset workers --to 1h")
-		c.poll("x", 1)
-	})
-}

@@ -77,6 +77,7 @@ var beyond = []struct {
 	}},
 	{aboutGroups, []string{
 		"The retention time of offsets starts when their group [stops reading the topic](../guide/groups.md#offset-retention), or at a later commit. Kafka counts from the commit, except that it counts only from the last member's departure in an empty classic group.",
+		"Unless offsets.retention.minutes is set, an offset is [kept after the seven days](../guide/groups.md#offset-retention) until the start of its log has passed it, as far as memory allows. Kafka deletes it, so a group that returns skips records.",
 		"If a member repeats a JoinGroup or SyncGroup while the first one waits, the first one is answered REBALANCE_IN_PROGRESS. Kafka never answers it.",
 		"A JoinGroup is answered UNKNOWN_SERVER_ERROR if the metadata of one protocol is larger than `max.message.bytes` of `__consumer_offsets`, or that of all protocols is more than eight times as large. There is no such limit if `offsets.topic.compression.codec` is set. Kafka accepts the member; if it cannot store the group, it answers the SyncGroup of every member with this error.",
 		"A static member of a consumer group may join again with its member id, as after a lost response. Kafka 4.3 answers UNRELEASED_INSTANCE_ID.",
@@ -122,6 +123,7 @@ var beyond = []struct {
 		"The start offset that share.auto.offset.reset chooses is stored at the first fetch, so DescribeShareGroupOffsets returns it from then on, unless the partition has never had a record. Kafka stores it with the first acknowledgement.",
 		"The [lag of a share group](../guide/queues.md#autoscale-workers-on-lag) counts neither deleted records, transaction markers, compacted batches, nor aborted records that the group does not read. Kafka counts every unfinished offset, so the lag of a group without members may never reach 0.",
 		"A broker sends a failed request for share state again after 20 ms, and then ever more rarely for 30 s. Kafka waits for a second before the second of its five attempts.",
+		"After an unclean election or a lost tail, a share group [gets the new records](queues.md#where-a-group-starts) at offsets that it had finished. Kafka skips them.",
 		"Share states of topics that were deleted while their coordinator was down are deleted when it is loaded. Kafka keeps them.",
 		"A new share group begins above the epochs of all share groups that were deleted from its partition of " +
 			"`__consumer_offsets`, so that a late write of a deleted group is rejected. Kafka begins at epoch 1.",
