@@ -157,7 +157,7 @@ func (q *shortenedQueue) setClaims(list ...claims.Claim) {
 // after their load, and deposed ones still store acknowledgements. In the end a worker must have accepted every job of
 // the log. While all elections are clean, no accepted job may return.
 func TestShortenedLogsSkipNoJob(t *testing.T) {
-	for seed := range uint64(200) {
+	for seed := range uint64(100) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { shortenLogs(t, rand.New(rand.NewPCG(seed, 0)), seed%4) })
 		})

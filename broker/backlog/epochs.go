@@ -26,5 +26,5 @@ func followLog(b *deliverystate.Backlog, p *replica.Partition, current ids.Leade
 		return false, nil
 	}
 	history, err := LogEpochs(p, current)
-	return b.Truncate(b.Epochs.Divergence(history)), err
+	return b.Reopen(b.Epochs.Divergence(history)), err
 }

@@ -33,9 +33,9 @@ func (s *State) Backlog(k Key) Backlog {
 	return out
 }
 
-// Truncate makes all offsets from `end` on unfinished, and reports whether the backlog has changed. It keeps the memory of
+// Reopen makes all offsets from `end` on unfinished, and reports whether the backlog has changed. It keeps the memory of
 // the ranges unchanged.
-func (b *Backlog) Truncate(end ids.Offset) bool {
+func (b *Backlog) Reopen(end ids.Offset) bool {
 	if len(b.Ranges) == 0 || max(b.Ranges[len(b.Ranges)-1].From, b.Implied.Limit()) <= end {
 		return false
 	}

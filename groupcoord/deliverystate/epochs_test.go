@@ -91,7 +91,7 @@ func TestLoadTruncatesAState(t *testing.T) {
 		t.Errorf("a late write of the former leader: %v", err)
 	}
 	ranges := []Range{{10, 45}, {50, math.MaxInt64}}
-	if !backlog.Truncate(backlog.Epochs.Divergence(log)) || !slices.Equal(backlog.Ranges, ranges) || backlog.Implied != want.Checkpoint {
+	if !backlog.Reopen(backlog.Epochs.Divergence(log)) || !slices.Equal(backlog.Ranges, ranges) || backlog.Implied != want.Checkpoint {
 		t.Errorf("the backlog before the load: %+v", backlog)
 	}
 }
