@@ -66,3 +66,7 @@ func mergeStates(old []deliverystate.Batch, w deliverystate.State) (out []delive
 	}
 	return out
 }
+
+func (s *shareStates) Load(k deliverystate.Key, leader ids.LeaderEpoch, _ deliverystate.Epochs, done func(deliverystate.State, *kerr.Error)) {
+	s.Read(k, leader, done)
+}

@@ -14,7 +14,8 @@
 //
 //	gate.go                                    all reasons for which a partition rejects an append or a read
 //	append.go, read.go, cold_read.go           Produce and Fetch; package oldrecords loads uncached records
-//	list_offsets.go, leader_epochs.go, delete_records.go         ListOffsets and DeleteRecords
+//	list_offsets.go, delete_records.go         ListOffsets and DeleteRecords
+//	leader_epochs.go                           the leader-epoch history, for share states
 //	batch_order.go, reused_sequences.go        keep a producer's batches in order after a failed one
 //	transaction_guards.go, marker_fence.go     reject late batches and markers of transactions
 //	closed_topics.go, schema_rules.go          topics that are closed to producers, or validate schemas
