@@ -42,9 +42,9 @@ func (f firstOffsets) fill(s *Service, done func()) {
 		done()
 		return
 	}
-	s.logStarts(f.partitions, func(starts []ids.Offset) {
+	s.logStarts(f.partitions, func(starts map[ids.TopicPartition]ids.Offset) {
 		for i, p := range f.answers {
-			p.Offset = int64(starts[i])
+			p.Offset = int64(starts[f.partitions[i]]) // 0 if the leader has not answered
 		}
 		done()
 	})

@@ -106,10 +106,10 @@ func (h *testCoordinator) addPartition(name string) {
 	synctest.Wait()
 }
 
-func (h *testCoordinator) logStarts(partitions []ids.TopicPartition, done func([]ids.Offset)) {
-	out := make([]ids.Offset, len(partitions))
-	for i, tp := range partitions {
-		out[i] = h.starts[tp]
+func (h *testCoordinator) logStarts(partitions []ids.TopicPartition, done func(map[ids.TopicPartition]ids.Offset)) {
+	out := map[ids.TopicPartition]ids.Offset{}
+	for _, tp := range partitions {
+		out[tp] = h.starts[tp]
 	}
 	go done(out)
 }

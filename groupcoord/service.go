@@ -63,8 +63,8 @@ type Options struct {
 	// LogEnds looks up the partitions of backlogs, on this or other brokers. It returns at once. Later,
 	// it calls the callback `done` on another goroutine, with one result for each backlog.
 	LogEnds func(backlogs []deliverystate.Backlog, done func([]LogEnd))
-	// LogStarts looks up the first offsets of partitions, and calls `done` like LogEnds. The offset is 0 if the leader does not answer.
-	LogStarts func(partitions []ids.TopicPartition, done func([]ids.Offset))
+	// LogStarts is like LogEnds, for the start offsets of partitions. The result lacks those that are not known.
+	LogStarts func(partitions []ids.TopicPartition, done func(map[ids.TopicPartition]ids.Offset))
 	Clock     Clock
 	Logger    *zap.Logger
 	// NewUUID returns the random part of new member ids.
@@ -118,7 +118,7 @@ type Service struct {
 	streamsConfig    streams.Config
 	streamsProtocol  func() bool
 	logEnds          func([]deliverystate.Backlog, func([]LogEnd))
-	logStarts        func([]ids.TopicPartition, func([]ids.Offset))
+	logStarts        func([]ids.TopicPartition, func(map[ids.TopicPartition]ids.Offset))
 	count            counters
 }
 

@@ -6,8 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/gregorbroker/gregor/broker/replica"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
@@ -19,88 +17,20 @@ const (
 	logStartPause = 100 * time.Millisecond
 )
 
-// logStarts finds the first offsets of partitions that this or another broker leads.
-type logStarts struct {
-	Broker
-	peers *peers
-}
-
-type startOffsets map[ids.TopicPartition]ids.Offset
-
-// lookUp returns one offset for each partition. The offset is 0 if no leader has answered within logStartTimeout.
-func (l logStarts) lookUp(partitions []ids.TopicPartition) []ids.Offset {
+// logStarts returns the first offsets of the partitions whose leaders answer within logStartTimeout.
+func (g *Groups) logStarts(partitions []ids.TopicPartition) map[ids.TopicPartition]ids.Offset {
 	ctx, cancel := context.WithTimeout(context.Background(), logStartTimeout)
 	defer cancel()
-	found := startOffsets{}
+	found := map[ids.TopicPartition]ids.Offset{}
 	isFound := func(tp ids.TopicPartition) bool {
 		_, ok := found[tp]
 		return ok
 	}
-	for left := slices.Clone(partitions); ctx.Err() == nil; {
-		l.askLeaders(ctx, left, found)
+	for left := slices.Clone(partitions); ctx.Err() == nil; time.Sleep(logStartPause) {
+		maps.Copy(found, g.listOffsets(ctx, left, replica.Earliest))
 		if left = slices.DeleteFunc(left, isFound); len(left) == 0 {
 			break
 		}
-		time.Sleep(logStartPause)
 	}
-	out := make([]ids.Offset, len(partitions))
-	for i, tp := range partitions {
-		out[i] = found[tp]
-	}
-	return out
-}
-
-// askLeaders asks each leader once, and adds the answers that arrive before ctx ends to `found`.
-func (l logStarts) askLeaders(ctx context.Context, partitions []ids.TopicPartition, found startOffsets) {
-	img, byLeader := l.Image(), map[ids.NodeID][]ids.TopicPartition{}
-	for _, tp := range partitions {
-		if p := img.Topics.Partition(tp); p != nil && p.HasLeader() {
-			byLeader[p.Leader] = append(byLeader[p.Leader], tp)
-		}
-	}
-	answers := make(chan startOffsets, len(byLeader))
-	for leader, led := range byLeader {
-		if leader == l.Node {
-			go func() { answers <- l.readLocal(led) }() // a disk may hang
-		} else {
-			go func() { answers <- l.request(ctx, leader, led) }()
-		}
-	}
-	for range byLeader {
-		select {
-		case answer := <-answers:
-			maps.Copy(found, answer)
-		case <-ctx.Done():
-			return
-		}
-	}
-}
-
-func (l logStarts) readLocal(partitions []ids.TopicPartition) startOffsets {
-	out := startOffsets{}
-	for _, tp := range partitions {
-		if p, err := l.Replicas.Get(tp); err != nil || p.Stalled() {
-			continue
-		}
-		if start, ok, err := l.Replicas.ListOffset(tp, replica.Earliest, replica.Uncommitted, ids.NoEpoch); ok && err == nil {
-			out[tp] = start.Offset
-		}
-	}
-	return out
-}
-
-func (l logStarts) request(ctx context.Context, leader ids.NodeID, partitions []ids.TopicPartition) startOffsets {
-	answer, err := l.peers.do(ctx, leader, listOffsetsRequest(partitions, replica.Earliest))
-	if err != nil {
-		return nil
-	}
-	out := startOffsets{}
-	for _, t := range answer.(*kmsg.ListOffsetsResponse).Topics {
-		for _, p := range t.Partitions {
-			if p.ErrorCode == 0 && p.Offset >= 0 {
-				out[ids.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = ids.Offset(p.Offset)
-			}
-		}
-	}
-	return out
+	return found
 }

@@ -35,7 +35,7 @@ func (h *HeldRecords) find(p *Partition) (ids.Offset, extensions.Hold) {
 	if p.topic.settings().TakesLetters {
 		return 0, extensions.Hold{Reason: extensions.HoldsLetters}
 	}
-	return h.table.Load().Find(ids.TopicIDPartition{Topic: p.TopicID(), Partition: p.TP().Partition})
+	return h.table.Load().Find(ids.TopicIDPartition{Topic: p.TopicID(), Partition: p.TP().Partition}, p.EpochHistory)
 }
 
 // HeldFrom implements logdir.Holds.

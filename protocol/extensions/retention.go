@@ -21,6 +21,8 @@ type QueueStart struct {
 	TopicID   ids.TopicID `json:"t"`
 	Partition int32       `json:"p"`
 	Offset    ids.Offset  `json:"o"`
+	// Epochs are those of the log to which Offset refers. They are left out if the present leader has loaded the state.
+	Epochs []ids.OffsetAndEpoch `json:"e,omitempty"`
 }
 
 // HeldRecords describes the records of a topic that exceed the default retention on one broker, and are kept.

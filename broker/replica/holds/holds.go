@@ -14,8 +14,10 @@ package holds
 import (
 	"math"
 
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/epochs"
 )
 
 // None is the offset of a partition in which no record is held.
@@ -28,7 +30,12 @@ type Table struct {
 }
 
 // partitionStarts has the start offsets of one queue in one topic.
-type partitionStarts map[int32]ids.Offset
+type partitionStarts map[int32]queueStart
+
+type queueStart struct {
+	offset ids.Offset
+	epochs deliverystate.Epochs // empty if the offset refers to the present log
+}
 
 // Incomplete is the Table that holds all records.
 var Incomplete = &Table{isIncomplete: true}
@@ -59,20 +66,37 @@ func (t *Table) add(s extensions.QueueStart) {
 	if queues[s.Group] == nil {
 		queues[s.Group] = partitionStarts{}
 	}
-	queues[s.Group][s.Partition] = max(s.Offset, 0)
+	start := queueStart{offset: max(s.Offset, 0)}
+	for _, e := range s.Epochs {
+		start.epochs = append(start.epochs, deliverystate.Epoch{Leader: e.Epoch, Start: e.Offset})
+	}
+	queues[s.Group][s.Partition] = start
 }
 
 // Find returns the first offset that must be kept, or None, and the reason. Of several queues it names the slowest.
-func (t *Table) Find(p ids.TopicIDPartition) (from ids.Offset, why extensions.Hold) {
+// It calls history for the leader epochs of the partition's log.
+func (t *Table) Find(p ids.TopicIDPartition, history func() []epochs.Entry) (from ids.Offset, why extensions.Hold) {
 	if t.isIncomplete {
 		return 0, extensions.Hold{Reason: extensions.HoldsUnknown}
 	}
 	from = None
 	for group, starts := range t.topics[p.Topic] {
-		start := starts[p.Partition]
+		start := starts[p.Partition].in(history)
 		if start < from || start == from && group < why.Group {
 			from, why = start, extensions.Hold{Reason: extensions.HoldsJobs, Group: group}
 		}
 	}
 	return from, why
+}
+
+// in returns the offset in a log that may have lost its end since the queue has read it.
+func (s queueStart) in(history func() []epochs.Entry) ids.Offset {
+	if len(s.epochs) == 0 {
+		return s.offset
+	}
+	var log deliverystate.Epochs
+	for _, e := range history() {
+		log = append(log, deliverystate.Epoch{Leader: e.Epoch, Start: e.Start})
+	}
+	return min(s.offset, s.epochs.Divergence(log))
 }

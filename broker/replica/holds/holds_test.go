@@ -5,6 +5,7 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/epochs"
 )
 
 func TestFind(t *testing.T) {
@@ -23,15 +24,26 @@ func TestFind(t *testing.T) {
 		from  ids.Offset
 		group string
 	}{{5, "b"}, {7, "a"}, {0, "b"}, {0, "b"}, {0, "a"}} {
-		if from, why := table.Find(ids.TopicIDPartition{Topic: jobs, Partition: int32(p)}); from != want.from || why.Group != want.group {
+		if from, why := table.Find(ids.TopicIDPartition{Topic: jobs, Partition: int32(p)}, nil); from != want.from || why.Group != want.group {
 			t.Errorf("partition %d is held from %d by %v, want %v", p, from, why, want)
 		}
 	}
 	unrelated := ids.TopicIDPartition{Topic: other}
-	if from, _ := table.Find(unrelated); from != None {
+	if from, _ := table.Find(unrelated, nil); from != None {
 		t.Errorf("a topic without a queue is held from %d", from)
 	}
-	if from, why := New(answers, 4, isQueue).Find(unrelated); from != 0 || why.Reason != extensions.HoldsUnknown {
+	if from, why := New(answers, 4, isQueue).Find(unrelated, nil); from != 0 || why.Reason != extensions.HoldsUnknown {
 		t.Errorf("without an answer of each partition, a topic is held from %d by %v", from, why)
+	}
+}
+
+func TestJobsAtReusedOffsetsAreHeld(t *testing.T) {
+	start := extensions.QueueStart{Group: "g", Offset: 100, Epochs: []ids.OffsetAndEpoch{{Epoch: 3}}}
+	table := New(extensions.QueueStarts{0: {start}}, 1, func(string) bool { return true })
+	for nextEpochAt, want := range map[ids.Offset]ids.Offset{40: 40, 150: 100} {
+		history := func() []epochs.Entry { return []epochs.Entry{{Epoch: 3}, {Epoch: 4, Start: nextEpochAt}} }
+		if from, _ := table.Find(ids.TopicIDPartition{}, history); from != want {
+			t.Errorf("with a new epoch at %d, the log is held from %d, want %d", nextEpochAt, from, want)
+		}
 	}
 }
