@@ -8,7 +8,7 @@ import (
 // AlterConfigs, versions 0 to 2: replaces the whole dynamic configuration of each resource. Newer
 // clients send IncrementalAlterConfigs instead. AlterConfigs cannot change log levels. v2: flexible.
 func alterConfigsHandler(p Parts) Handle {
-	a := &alterer{config: p.Config, check: p.CheckConfig, node: p.Node, forward: p.Forward, access: p.Authorizer}
+	a := &alterer{config: p.Config, check: p.CheckConfig, node: p.Node, forward: p.Forward, access: p.Authorizer, replicas: p.Replicas}
 	return Typed(a.alterConfigs)
 }
 
@@ -49,6 +49,9 @@ func (a *alterer) judgeWhole(call *conn.Call, q *kmsg.AlterConfigsRequestResourc
 		e = a.checkResource(call, id, func() (map[string]string, resourceError) {
 			return applyChanges(map[string]string{}, q.Configs, changeOf)
 		})
+	}
+	if e.code == nil {
+		e = checkLetterPrefix(a, call, id, q.Configs, changeOf)
 	}
 	return false, e
 }

@@ -12,7 +12,8 @@ import (
 // can set or delete a value, and add elements to a list or remove them. The broker changes its log
 // levels itself (KIP-412), and forwards all other changes to the controller. v1: flexible.
 func incrementalAlterConfigsHandler(p Parts) Handle {
-	a := &alterer{config: p.Config, check: p.CheckConfig, node: p.Node, loggers: p.Loggers, forward: p.Forward, access: p.Authorizer, record: p.record}
+	a := &alterer{config: p.Config, check: p.CheckConfig, node: p.Node, loggers: p.Loggers, forward: p.Forward, access: p.Authorizer,
+		replicas: p.Replicas, record: p.record}
 	return Typed(a.incrementalAlterConfigs)
 }
 
@@ -63,6 +64,9 @@ func (a *alterer) judgeChanges(c *conn.Call, q *kmsg.IncrementalAlterConfigsRequ
 		e = a.checkResource(c, id, func() (map[string]string, resourceError) {
 			return applyChanges(a.present(id.name), q.Configs, changeOf)
 		})
+	}
+	if e.code == nil {
+		e = checkLetterPrefix(a, c, id, q.Configs, changeOf)
 	}
 	return false, e
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/gregorbroker/gregor/broker/forward"
 	"github.com/gregorbroker/gregor/broker/liveconfig"
+	"github.com/gregorbroker/gregor/broker/replica"
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/internal/distinct"
 	"github.com/gregorbroker/gregor/protocol/configs"
@@ -26,13 +27,14 @@ import (
 // controller, which validates the other resources and writes the records. Only changes of log levels
 // are not forwarded.
 type alterer struct {
-	config  *liveconfig.Config
-	check   func(*configs.Values) error // see Parts.CheckConfig
-	node    ids.NodeID
-	loggers *loglevels.Levels
-	forward *forward.Client
-	access  *Authorizer
-	record  recordRequest // for changes of log levels
+	config   *liveconfig.Config
+	check    func(*configs.Values) error // see Parts.CheckConfig
+	node     ids.NodeID
+	loggers  *loglevels.Levels
+	forward  *forward.Client
+	replicas *replica.Manager
+	access   *Authorizer
+	record   recordRequest // for changes of log levels
 }
 
 // Operations of IncrementalAlterConfigs.

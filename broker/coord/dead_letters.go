@@ -34,7 +34,8 @@ type DeadLetterOptions struct {
 //
 // Every client that may read a topic can reject the topic's records. A client must not be able to
 // write to arbitrary topics in this way. Therefore the configuration of the dead-letter topic must
-// allow dead letters, and the topic's name must begin with the broker's prefix.
+// allow dead letters. The controller checks who may name a topic without the broker's prefix, and the
+// broker never creates such a topic.
 type DeadLetters struct {
 	DeadLetterOptions
 	peers *peers
@@ -53,8 +54,8 @@ const letterTimeout = 30 * time.Second
 // creation of a topic and a normal election take less time.
 const warnAfterFailures = 7
 
-// Reasons why letters are given up.
 var (
+	// errNoLetterTopic gives letters up, because an operator has removed the setting.
 	errNoLetterTopic = errors.New("the group no longer has a dead-letter topic")
 	errOwnTopic      = errors.New("the group reads its own dead-letter topic, and would get each letter again; give it another dead-letter topic")
 )
@@ -73,13 +74,14 @@ func (d *DeadLetters) write(w *sharegroup.LetterWrite) sharegroup.LetterResult {
 	topic := own[prop.ErrorsDeadletterqueueTopicName.Name()]
 	b := &letterBatches{
 		source:   letterSource{log: &log{d.Replicas, source.TP().Topic}, key: w.Key, now: d.Now},
-		maxBytes: d.maxBytes(topic), send: func(batch []byte) error { return d.send(w.Key, topic, batch) },
+		maxBytes: int(d.settingsOf(d.Image(), topic).Int(prop.MaxMessageBytes)),
+		send:     func(batch []byte) error { return d.send(w.Key, topic, batch) },
 		takeTurn: func() func() { return d.turns.take(destination(w.Key, topic, d.Image().Topics.ByName(topic))) },
 	}
 	b.source.slots = replica.SlotsOf(source)
 	b.source.copies = strings.EqualFold(own[prop.ErrorsDeadletterqueueCopyRecordEnable.Name()], "true")
 	err = d.checkName(topic, source.TP().Topic)
-	giveUp := err != nil
+	giveUp := errors.Is(err, errNoLetterTopic)
 	if err == nil {
 		err = d.checkTopic(d.Image(), topic)
 	}
@@ -121,10 +123,10 @@ func (d *DeadLetters) group(name string) map[string]string {
 	return d.Image().Configs.Of(image.Resource{Type: image.GroupResource, Name: name})
 }
 
-// maxBytes returns the size of the largest batch that a topic accepts.
-func (d *DeadLetters) maxBytes(topic string) int {
-	own := d.Image().Configs.Of(image.Resource{Type: image.TopicResource, Name: topic})
-	return int(configs.ResolveDefaults(configs.Topic, d.Config()).Overlay(own).Int(prop.MaxMessageBytes))
+// settingsOf returns the configuration of a topic, with the defaults of the broker.
+func (d *DeadLetters) settingsOf(img *image.Image, topic string) *configs.Values {
+	own := img.Configs.Of(image.Resource{Type: image.TopicResource, Name: topic})
+	return configs.ResolveDefaults(configs.Topic, d.Config()).Overlay(own)
 }
 
 // destination returns the partition of the dead-letter topic that gets the letters of k. topic is nil if it does not exist.
@@ -173,24 +175,21 @@ func (d *DeadLetters) send(k deliverystate.Key, name string, batch []byte) error
 
 // checkName returns an error if no topic with this name may have dead letters of the topic `source`.
 func (d *DeadLetters) checkName(topic, source string) error {
-	switch prefix := d.Config().String(prop.ErrorsDeadletterqueueTopicNamePrefix); {
-	case topic == "":
+	switch topic {
+	case "":
 		return errNoLetterTopic
-	case topic == source:
+	case source:
 		return errOwnTopic
-	case strings.HasPrefix(topic, "__"):
-		return errors.New("the name of a dead-letter topic may not begin with __")
-	case !strings.HasPrefix(topic, prefix):
-		return errors.New("the name of the topic must begin with " + prefix + ", the value of errors.deadletterqueue.topic.name.prefix")
 	}
-	return nil
+	return configs.CheckLetterTopicName(topic, d.Config().RequiredLetterPrefix())
 }
 
 // checkTopic returns an error while a topic takes no dead letters. If it may, it starts to create the topic.
 func (d *DeadLetters) checkTopic(img *image.Image, topic string) error {
 	own := img.Configs.Of(image.Resource{Type: image.TopicResource, Name: topic})
+	hasPrefix := strings.HasPrefix(topic, d.Config().String(prop.ErrorsDeadletterqueueTopicNamePrefix))
 	switch exists := img.Topics.ByName(topic) != nil; {
-	case !exists && d.Config().Bool(prop.ErrorsDeadletterqueueAutoCreateTopicsEnable):
+	case !exists && hasPrefix && d.Config().Bool(prop.ErrorsDeadletterqueueAutoCreateTopicsEnable):
 		d.CreateTopic(topic)
 		return fmt.Errorf("the topic %s is not created yet", topic)
 	case !exists:
@@ -200,5 +199,5 @@ func (d *DeadLetters) checkTopic(img *image.Image, topic string) error {
 	case img.Configs.MirrorSource(topic) != "":
 		return fmt.Errorf("the topic %s is closed; finish its restore, or open it with 'gregor mirror promote'", topic)
 	}
-	return nil
+	return configs.CheckLetterTopicPolicy(topic, strings.Join(d.settingsOf(img, topic).List(prop.CleanupPolicy), ","))
 }

@@ -93,6 +93,7 @@ func (b *letterBatches) sendSome(list []letter) error {
 
 // sendRefused handles the only letter of a list that the topic has refused. It compresses the letter like the original
 // record. If that does not help, it gives the record up, and sends only the headers that say where the record is.
+// If the topic refuses those too, the letter waits.
 func (b *letterBatches) sendRefused(one []letter, err error) error {
 	l := &one[0]
 	if l.codec != batch.None && l.packed == nil {
@@ -103,7 +104,7 @@ func (b *letterBatches) sendRefused(one []letter, err error) error {
 		l.key, l.value, l.packed = nil, nil, nil
 		err = b.sendBatch(one, batch.None)
 	}
-	if err != nil && !isRefusal(err) {
+	if err != nil {
 		return err
 	}
 	b.finish(l)

@@ -188,7 +188,7 @@ func typed[R kmsg.Request](f func(*request, R)) handle {
 func command[R kmsg.Request](a Active, f func(*decide.Env, R) (decide.Decision, error)) handle {
 	return typed(func(r *request, body R) {
 		a.Do(func(e *decide.Env) (decide.Decision, error) {
-			e.Forwarded, e.MayRestore = r.forwarded, r.allowsRestore
+			e.Forwarded, e.MayRestore, e.MayFill = r.forwarded, r.allowsRestore, r.allowsFill
 			return r.decideAndRecord(e, func() (decide.Decision, error) { return f(e, body) })
 		}, timeoutOf(body), r.answer)
 	})

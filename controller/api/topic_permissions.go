@@ -134,6 +134,12 @@ func (r *request) allowsRestore() bool {
 	return r.rules.Allows(&r.client, kmsg.ACLOperationAlter, kmsg.ACLResourceTypeCluster, authz.ClusterName)
 }
 
+// allowsFill logs nothing, so a decision may call it.
+func (r *request) allowsFill(topic string) bool {
+	return r.rules.Allows(&r.client, kmsg.ACLOperationWrite, kmsg.ACLResourceTypeTopic, topic) ||
+		r.rules.Allows(&r.client, kmsg.ACLOperationAlterConfigs, kmsg.ACLResourceTypeTopic, topic)
+}
+
 // deniesDelete reports whether a topic is not deleted because the client lacks a permission. If the
 // client may describe the topic and the topic does not exist, deniesDelete returns false. Then
 // decide.DeleteTopics returns the error for an unknown topic, also if the topic is being created.

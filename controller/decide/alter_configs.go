@@ -260,6 +260,9 @@ func (e *Env) alter(d *Decision, rules *topicRules, res image.Resource, changes,
 	if err := rules.checkChange(res, current, all); err != nil {
 		return err
 	}
+	if err := e.checkDeadLetters(res, current, all); err != nil {
+		return err
+	}
 	for _, s := range slices.Concat(changes, removed) {
 		d.add(&records.ConfigRecord{ResourceType: res.Type, ResourceName: res.Name, Name: s.name, Value: s.value}, 0)
 		noteFormerClaimer(d, res, s)

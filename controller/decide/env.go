@@ -70,6 +70,8 @@ type Env struct {
 	MayDelete func(topic string) bool
 	// MayRestore reports whether the client may restore topics. Nil means that it may not.
 	MayRestore func() bool
+	// MayFill reports whether the client may write to a topic, or change its settings. Nil means that it may.
+	MayFill func(topic string) bool
 }
 
 // Decision holds the records to append and the response to send after their commit.

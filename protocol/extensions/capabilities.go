@@ -38,6 +38,8 @@ var (
 	Gregor = Capability[Registration]{sign{prefix: GregorPrefix}}
 	// GregorPeer means that the broker at the other end of a connection runs gregor, and not Apache Kafka.
 	GregorPeer = Capability[Peer]{sign{tag: MarkerFenceTag.number}}
+	// AnyLetterTopic means that the broker writes dead letters to a topic without the prefix dlq., unless a prefix is set.
+	AnyLetterTopic = Capability[Peer]{sign{tag: uint32(LetterTag)}}
 )
 
 // Features are in the registration of every node, with the levels 0 to 1. Only the last release looks for these two.
@@ -63,9 +65,10 @@ func Ask(req *kmsg.ApiVersionsRequest, wanted ...Capability[Peer]) {
 }
 
 // Announce adds this broker's capabilities to a response, as far as the request asks for them. Only the nodes and
-// commands of the last release ask with the further tags.
+// commands of the last release ask with the last three tags.
 func Announce(req *kmsg.ApiVersionsRequest, resp *kmsg.ApiVersionsResponse) {
-	for _, tag := range [...]uint32{GregorPeer.sign.tag, StreamTag.number, RestoredBatchesTag.number, MirrorTag.number} {
+	tags := [...]uint32{GregorPeer.sign.tag, AnyLetterTopic.sign.tag, StreamTag.number, RestoredBatchesTag.number, MirrorTag.number}
+	for _, tag := range tags {
 		if flag := Flag(tag); flag.In(&req.UnknownTags) {
 			flag.Set(&resp.UnknownTags)
 		}

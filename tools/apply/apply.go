@@ -35,7 +35,7 @@ type Run struct {
 
 // Plan returns the changes, after the cluster has validated them. It changes nothing.
 func (r *Run) Plan(ctx context.Context, f *spec.File) (*plan.Plan, error) {
-	state, err := r.readState(ctx, f)
+	state, f, err := r.readState(ctx, f)
 	if err != nil {
 		return nil, err
 	}
@@ -43,7 +43,7 @@ func (r *Run) Plan(ctx context.Context, f *spec.File) (*plan.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &sender{Run: r, plan: p, validateOnly: true}
+	s := &sender{Run: r, plan: p, file: f, validateOnly: true}
 	for _, step := range s.validatedSteps() {
 		if err := step(ctx); err != nil {
 			return nil, err

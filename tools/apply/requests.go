@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -38,6 +39,7 @@ type sender struct {
 	*Run
 	plan         *plan.Plan
 	validateOnly bool
+	file         *spec.File // nil unless errors need their hints
 
 	problems     spec.Problems // the entries that the cluster has rejected
 	againstRules []string      // the topics that break a topic rule
@@ -114,7 +116,11 @@ func (s *sender) recordTopics(list []spec.Topic, results map[string]error) {
 		if errors.Is(err, kerr.PolicyViolation) {
 			s.againstRules = append(s.againstRules, t.Name)
 		}
-		s.record(t.At, during("topic "+t.Name, err))
+		subject := "topic " + t.Name
+		if err != nil && s.file != nil {
+			subject += plan.LetterTopicHint(s.file, t.Name)
+		}
+		s.record(t.At, during(subject, err))
 	}
 }
 
@@ -186,8 +192,8 @@ func (s *sender) startQueues(ctx context.Context) error {
 		c.DryRun = s.validateOnly
 		if len(q.NewTopics) > 0 && !s.validateOnly { // prepareQueues has started the other topics
 			s.startNewTopics(ctx, q)
-		} else if out := s.changeQueue(ctx, q, c); out != nil && s.validateOnly && q.From == "" {
-			s.warnOfSkippedRecords(q, out.Started)
+		} else {
+			s.changeQueue(ctx, q, c)
 		}
 	}
 	return ctx.Err()
@@ -212,20 +218,6 @@ func (s *sender) startNewTopics(ctx context.Context, q plan.QueueChange) {
 	s.changeQueue(ctx, q, &share.Creation{Set: map[string]string{offsetResetKey: q.FinalReset}})
 }
 
-// warnOfSkippedRecords matters if a producer was deployed first, and the brokers have created its topic automatically.
-func (s *sender) warnOfSkippedRecords(q plan.QueueChange, starts []share.Start) {
-	var topics []string
-	for _, start := range starts {
-		if start.Start > 0 && start.Start == start.End {
-			topics = append(topics, start.Topic)
-		}
-	}
-	if len(topics) > 0 {
-		s.plan.Warnings = append(s.plan.Warnings, q.At.Sprintf(`the queue %s skips the existing records of %s: `+
-			`write "from: earliest" to get them`, q.Name, human.Some(slices.Compact(topics))))
-	}
-}
-
 func creationOf(q plan.QueueChange) *share.Creation {
 	return &share.Creation{
 		Topics: q.ExistingTopics, FutureTopics: q.NewTopics, Set: maps.Clone(q.Set), Remove: q.Remove,
@@ -235,7 +227,12 @@ func creationOf(q plan.QueueChange) *share.Creation {
 
 // changeQueue returns nil after an error.
 func (s *sender) changeQueue(ctx context.Context, q plan.QueueChange, c *share.Creation) *share.Created {
+	c.IsPlanned = true
 	out, err := share.Named(c.Run)(ctx, s.Client, q.Name)
+	if noStart, is := errors.AsType[*share.NoStartError](err); is {
+		err = fmt.Errorf(`there are records in %s already: give the queue %s "from: earliest" to get them, or "from: latest" to skip them`,
+			human.Some(noStart.Topics), human.Text(q.Name))
+	}
 	s.record(q.At, err)
 	if err != nil {
 		return nil

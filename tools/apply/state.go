@@ -37,7 +37,7 @@ func Export(ctx context.Context, cl *kgo.Client) (*spec.File, error) {
 		}
 	}
 	r := &reader{Run: &Run{Client: cl}}
-	err = errors.Join(r.readTopics(ctx, nil), r.readQueues(ctx, queues), r.readUsers(ctx, nil), r.readACLs(ctx), r.readQuotas(ctx))
+	err = errors.Join(r.readTopics(ctx, &spec.File{}, nil), r.readQueues(ctx, queues), r.readUsers(ctx, nil), r.readACLs(ctx), r.readQuotas(ctx))
 	if err != nil {
 		return nil, err
 	}
@@ -51,10 +51,18 @@ type reader struct {
 }
 
 // readState reads only what the file concerns, so that a team needs no rights beyond its own topics.
-func (r *Run) readState(ctx context.Context, f *spec.File) (*plan.State, error) {
+// It also returns the file with the defaults of its queues.
+func (r *Run) readState(ctx context.Context, f *spec.File) (_ *plan.State, _ *spec.File, err error) {
 	in := &reader{Run: r}
 	prunes := func(kind string) bool { return slices.Contains(r.Prune, kind) }
-	errs := []error{in.readTopics(ctx, plan.TopicNames(f)), in.readQueues(ctx, plan.QueueNames(f))}
+	errs := []error{in.readQueues(ctx, plan.QueueNames(f))}
+	if queue := plan.QueueThatNeedsSupport(f, &in.state, r.Options); queue != "" {
+		if in.state.Support, err = share.AskSupport(ctx, r.Client, queue); err != nil {
+			return nil, nil, err
+		}
+	}
+	f = plan.WithFailureDefaults(f, &in.state, r.Options)
+	errs = append(errs, in.readTopics(ctx, f, plan.TopicNames(f)))
 	in.readTopicDefaults(ctx, f)
 	if len(f.Users) > 0 || prunes(plan.Users) {
 		errs = append(errs, in.readUsers(ctx, f.Users))
@@ -72,7 +80,7 @@ func (r *Run) readState(ctx context.Context, f *spec.File) (*plan.State, error) 
 		in.state.NodeMechanisms = mechanismsIn(settings, prop.SASLMechanismInterBrokerProtocol.Name(), prop.SASLMechanismControllerProtocol.Name())
 		in.state.OfferedMechanisms = mechanismsIn(settings, prop.SASLEnabledMechanisms.Name())
 	}
-	return &in.state, errors.Join(errs...)
+	return &in.state, f, errors.Join(errs...)
 }
 
 func (r *reader) hasUndeclaredMechanism(declared []spec.User) bool {
@@ -99,7 +107,7 @@ func mechanismsIn(settings map[string]string, keys ...string) []string {
 }
 
 // readTopics reads all but the internal topics if names is nil.
-func (r *reader) readTopics(ctx context.Context, names []string) error {
+func (r *reader) readTopics(ctx context.Context, f *spec.File, names []string) error {
 	found, list, err := topic.Read(ctx, r.Client, names)
 	isPartialExport := names == nil && err != nil
 	if found == nil || isPartialExport { // the errors of single partitions must not prevent the repair of a sick cluster
@@ -109,7 +117,7 @@ func (r *reader) readTopics(ctx context.Context, names []string) error {
 		err := found.Err(name)
 		isMissing := errors.Is(err, kerr.UnknownTopicOrPartition) || errors.Is(err, kerr.InvalidTopicException)
 		if err != nil && !isMissing {
-			return fmt.Errorf("topic %s: %w", human.Text(name), err)
+			return fmt.Errorf("topic %s: %w", human.Text(name+plan.LetterTopicHint(f, name)), err)
 		}
 	}
 	topics := make(map[string]plan.Topic, len(list))

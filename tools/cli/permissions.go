@@ -59,7 +59,7 @@ var needs = map[string]permissions{
 	"schema delete":        {topic: "delete", cluster: "describe-configs"},
 	"schema register":      {topic: "write", cluster: "describe-configs"},
 	"share":                toDescribe,
-	"share create":         {topic: "read create alter-configs", group: "read alter-configs", cluster: "describe-configs"},
+	"share create":         {topic: "read create alter-configs", group: "read alter-configs"},
 	"share delete":         {group: "delete alter-configs"},
 	"share redrive":        {topic: "read write create describe-configs", group: "read describe-configs", transactionalID: "write"},
 	"share reset":          {topic: "read", group: "read"},

@@ -11,7 +11,7 @@ import (
 func ShareCommand() *cobra.Command {
 	var o Options
 	cmd := command.Group("share", "Manage queues (share groups), their jobs and dead letters",
-		`  gregor share create senders mails --dead-letter-topic dlq.mails -b broker:9092
+		`  gregor share create senders mails -b broker:9092
   gregor share list -b broker:9092
   gregor share describe mails -b broker:9092`,
 		&cobra.Command{

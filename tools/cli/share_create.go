@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"maps"
@@ -21,7 +22,12 @@ import (
 
 const shareCreateHelp = `Creates a share group that reads the topics, and stores its start offsets at once. The group
 gets every record from there on, however late its first member starts.
+If a topic has records that the group would skip, the command fails unless you give --from.
 For an existing group, it changes only the settings whose flags are given.
+
+A new group retries a failed job after 30 s, 1, 2 and 4 minutes, and then writes it to the topic
+TOPIC.dlq.GROUP, where TOPIC is its first topic in alphabetical order. That name gets the brokers'
+prefix if they need one, and a hash if the group's name does not fit into it.
 
 It starts only partitions that have no offset yet. Added partitions start at their beginning.
 A new group gets share.auto.offset.reset=earliest. It then reads a topic that is added later, or
@@ -56,11 +62,12 @@ With an order or scheduled jobs, the broker ignores fetch.min.bytes.`
 
 func newShareCreateCommand(o *Options) *cobra.Command {
 	var from string
+	var addsDefaults bool
 	cmd := &cobra.Command{
 		Use: "create GROUP TOPIC...", Short: "Create a queue, or change its settings",
 		Long: shareCreateHelp,
 		Example: `  gregor share create senders mails -b broker:9092
-  gregor share create senders mails --retry-delay 10s --dead-letter-topic dlq.mails
+  gregor share create senders mails --retry-delay 0 --dead-letter-topic none
   gregor share create billing orders --from earliest --order key --exactly-once`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) < 2 || slices.Contains(args, "") {
@@ -70,8 +77,8 @@ func newShareCreateCommand(o *Options) *cobra.Command {
 		},
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			c := share.Creation{Topics: slices.Compact(slices.Sorted(slices.Values(args[1:]))), DryRun: command.DryRun(cmd)}
-			c.IsFromDefault = !cmd.Flags().Changed("from")
-			if c.From, err = admin.ParsePosition("from", from); err != nil {
+			c.IsFromDefault, c.AddsDefaults = from == "", addsDefaults
+			if c.From, err = admin.ParsePosition("from", cmp.Or(from, "latest")); err != nil {
 				return err
 			}
 			if c.Set, err = queueSettingsOf(cmd.Flags()); err != nil {
@@ -85,7 +92,8 @@ func newShareCreateCommand(o *Options) *cobra.Command {
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&from, "from", "latest", "`position` at which a new group begins: "+admin.PositionHelp)
+	f.StringVar(&from, "from", "", "`position` at which the group begins in a topic with records: "+admin.PositionHelp)
+	f.BoolVar(&addsDefaults, "add-defaults", false, "give an existing group the retry delay and the dead-letter topic of a new one, if it has none")
 	f.String("order", "", "`scope` in which records are processed in order: none, partition or key (default none)")
 	f.Int("records-per-key", 0, "with --order, the `number` of records of one key that a member gets at once (default 1)")
 	f.Bool("block-key", false, "with --order, keep a record at the delivery limit, so that it blocks its key until it is skipped or retried")
@@ -93,13 +101,13 @@ func newShareCreateCommand(o *Options) *cobra.Command {
 	f.Bool("scheduled", false, "deliver a record no earlier than its header gregor-deliver-at says")
 	f.Duration("max-age", 0, "`age` at which a record is discarded instead of delivered (default none)")
 	f.Bool("exactly-once", false, "let members accept records in transactions")
-	f.Duration("retry-delay", 0, "`time` before a released or expired record is delivered again; it doubles with each delivery (default none)")
+	f.Duration("retry-delay", 0, "`time` before a released or expired record is delivered again; it doubles with each delivery; 0 for none (default 30s for a new group)")
 	f.Duration("max-retry-delay", 0, "longest `time` to which the delay is doubled (default 15m)")
 	f.Duration("lock-duration", 0, "`time` that a member has for a record (default: the broker's group.share.record.lock.duration.ms)")
 	f.Duration("job-timeout", 0, "`time` for which a live member keeps a job, even hours; each member then gets one job at a time (default none)")
 	f.Int("delivery-limit", 0, "`number` of deliveries after which a record is discarded (default: the broker's group.share.delivery.count.limit)")
 	f.String("isolation", "", "`level`: read_committed, or read_uncommitted to get aborted records too (default read_committed for a new group)")
-	f.String("dead-letter-topic", "", "`topic` for records that are rejected or discarded; it is created and enabled if necessary")
+	f.String("dead-letter-topic", "", "`topic` for records that are rejected or discarded, or none; it is created and enabled if necessary (default TOPIC.dlq.GROUP for a new group)")
 	f.Bool("copy-records", true, "copy key, value and headers into the dead letters")
 	return command.Acts(cmd)
 }
@@ -114,6 +122,9 @@ func queueSettingsOf(flags *pflag.FlagSet) (set map[string]string, err error) {
 			return
 		}
 		set[key] = f.Value.String()
+		if key == share.LetterTopicKey && set[key] == share.NoLetterTopic {
+			set[key] = share.Declined[key]
+		}
 		if words := choices[f.Name]; words != nil && !slices.Contains(words, set[key]) {
 			err = human.Usage("--%s %q: write one of %s", f.Name, set[key], strings.Join(words, ", "))
 		}

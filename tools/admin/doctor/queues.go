@@ -71,6 +71,7 @@ func (e *examination) queues(ctx context.Context) {
 	}
 	e.queuesBeyondTheLog(ctx, e.answering, backlogs, byGroup)
 	backlogs = slices.DeleteFunc(backlogs, func(b backlog) bool { return e.mirrored[b.topic] }) // their members work at the source
+	e.queueDefaults(ctx, backlogs)
 	for _, b := range backlogs {
 		queueChecks{e.Report, b.group, byGroup[b.group]}.waitingJobs(ctx, e.answering, b, states[b.group] != "Empty", e.now)
 	}
@@ -98,7 +99,7 @@ func (r queueChecks) deadLetters() {
 		r.add(DeadLettersWait, "share group "+r.group, fmt.Sprintf("%s, for %v now (%s)",
 			human.Count(int(letters), "dead letter waits", "dead letters wait"), waited,
 			cmp.Or(cause, "the dead-letter topic does not respond")),
-			"Make the group's dead-letter topic writable; the brokers then write them")
+			"Make the group's dead-letter topic writable, or name another one; the brokers then write them")
 	}
 }
 
@@ -123,8 +124,8 @@ func (r queueChecks) discardedJobs(now time.Time) {
 	r.add(JobsDiscarded, "share group "+r.group,
 		fmt.Sprintf("it discarded a job without a dead letter %v ago (discarded so far: %s)",
 			max(0, ago).Round(time.Second), strings.Join(counts, ", ")),
-		fmt.Sprintf("Keep such jobs with 'gregor share create %s TOPIC --dead-letter-topic dlq.TOPIC'. "+
-			"The leaders' logs list the offsets", r.group))
+		fmt.Sprintf("Keep such jobs with 'gregor share create %s TOPIC --add-defaults'. "+
+			"The leaders' logs list the offsets", shellWordOr(r.group, "GROUP")))
 }
 
 // standstill reports a share group with stopped jobs, or with a partition that finishes none.

@@ -6,19 +6,15 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"math"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/tools/admin"
 	"github.com/gregorbroker/gregor/tools/admin/config"
-	"github.com/gregorbroker/gregor/tools/admin/topic"
 	"github.com/gregorbroker/gregor/tools/human"
 )
 
@@ -48,7 +44,7 @@ var SettingFlags = map[string]string{
 // Creation creates or changes a queue, for gregor share create and gregor apply.
 type Creation struct {
 	Topics []string
-	// FutureTopics do not exist yet. The caller creates them and the dead-letter topic after this run, and then passes
+	// FutureTopics do not exist yet. The caller creates them after this run, and then passes
 	// them to another run. The queue gets all their records, even if a worker is faster or the caller is interrupted.
 	FutureTopics []string
 	From         admin.Position
@@ -57,8 +53,22 @@ type Creation struct {
 	DryRun       bool
 	// IsFromDefault means that the user has not chosen From.
 	IsFromDefault bool
+	// AddsDefaults gives an existing queue the retry delay and the dead-letter topic of a new one, if it has none.
+	AddsDefaults bool
+	// IsPlanned means that the caller has chosen these two settings, and prepares the dead-letter topic.
+	IsPlanned bool
 
 	Warnings []string // run sets them
+
+	support              Support
+	isLetterTopicDefault bool // this run has chosen the name
+}
+
+// NoStartError means that a queue would skip records, although the user has not chosen where it begins.
+type NoStartError struct{ Topics []string }
+
+func (e *NoStartError) Error() string {
+	return "there are records in " + human.Some(e.Topics) + " already; add --from earliest to get them, or --from latest to skip them"
 }
 
 // Run checks all that it can before the first change. It sets the offsets last, because they create the group.
@@ -71,37 +81,40 @@ func (c *Creation) Run(ctx context.Context, cl *kgo.Client, g *Group) (*Created,
 	if err != nil {
 		return nil, err
 	}
-	c.addDefaults(own, len(present) == 0)
-	if err := c.addDispatch(ctx, g, own); err != nil {
-		return nil, err
-	}
-	out := &Created{Group: g.name, Result: "unchanged", Settings: maps.Clone(own), DryRun: c.DryRun}
-	maps.Copy(out.Settings, c.Set)
-	maps.DeleteFunc(out.Settings, func(key, _ string) bool { return slices.Contains(c.Remove, key) })
+	isNew := len(present) == 0
+	c.addDefaults(own, isNew)
 	// A repeated command must not skip the jobs that a worker would get.
 	if g.exists && c.IsFromDefault && StartsAtBeginning(own) {
 		c.From = admin.Position{Earliest: true}
 	}
-	leavesToWorkers := c.From.Earliest && StartsAtBeginning(out.Settings)
+	out := &Created{Group: g.name, Result: "unchanged", DryRun: c.DryRun}
+	leavesToWorkers := c.From.Earliest && StartsAtBeginning(c.settingsAfter(own))
 	if out.Started, err = c.missingStarts(ctx, cl, g, present, leavesToWorkers); err != nil {
 		return nil, err
 	}
+	if err := c.addFailureSettings(ctx, cl, g, own, present); err != nil {
+		return nil, err
+	}
+	if err := c.addDispatch(ctx, g, own); err != nil {
+		return nil, err
+	}
+	out.Settings = c.settingsAfter(own)
 	if LacksOrder(c.Set, out.Settings) {
 		return nil, errors.New("--block-key and --records-per-key need an order; add --order key")
 	}
 	differs := !maps.Equal(own, out.Settings)
 	if differs {
-		if err := config.Alter(ctx, g.coordinator, g.resource(), c.Set, c.Remove, true); err != nil {
-			return nil, explainLimit(ctx, g, out.Settings, err)
+		if err := c.validate(ctx, g, out.Settings); err != nil {
+			return nil, err
 		}
 	}
-	if name := out.Settings[prop.ErrorsDeadletterqueueTopicName.Name()]; name != "" {
+	if name := out.Settings[LetterTopicKey]; name != "" && !c.IsPlanned {
 		if out.LetterTopicResult, err = c.prepareLetterTopic(ctx, cl, name); err != nil {
-			return nil, fmt.Errorf("dead-letter topic %s: %w", human.Text(name), err)
+			return nil, c.letterTopicError(name, err)
 		}
 	}
 	if !c.DryRun {
-		if err := c.store(ctx, g, out, differs, len(present) == 0 || !StartsAtBeginning(own)); err != nil {
+		if err := c.store(ctx, g, out, differs, isNew || !StartsAtBeginning(own)); err != nil {
 			return nil, err
 		}
 	}
@@ -112,6 +125,57 @@ func (c *Creation) Run(ctx context.Context, cl *kgo.Client, g *Group) (*Created,
 		out.Result = "changed"
 	}
 	return out, nil
+}
+
+// settingsAfter returns the settings that a group has after the change.
+func (c *Creation) settingsAfter(own map[string]string) map[string]string {
+	out := maps.Clone(own)
+	maps.Copy(out, c.Set)
+	maps.DeleteFunc(out, func(key, _ string) bool { return slices.Contains(c.Remove, key) })
+	return out
+}
+
+// validate returns the error with which the cluster would reject the settings.
+func (c *Creation) validate(ctx context.Context, g *Group, settings map[string]string) error {
+	err := config.Alter(ctx, g.coordinator, g.resource(), c.Set, c.Remove, true)
+	if err != nil && strings.Contains(err.Error(), "dead-letter topic") {
+		return c.letterTopicError(settings[LetterTopicKey], err)
+	}
+	return explainLimit(ctx, g, settings, err)
+}
+
+// addFailureSettings completes and checks the settings for failed jobs.
+func (c *Creation) addFailureSettings(
+	ctx context.Context, cl *kgo.Client, g *Group, own map[string]string, present map[topicPartition]int64,
+) (err error) {
+	getsDefaults := len(present) == 0 || c.AddsDefaults
+	_, setsDelay := c.Set[RetryDelayKey]
+	_, setsTopic := c.Set[LetterTopicKey]
+	if !c.IsPlanned && (getsDefaults || setsDelay || setsTopic) {
+		if c.support, err = AskSupport(ctx, cl, g.name); err != nil {
+			return err
+		}
+		if getsDefaults {
+			c.addFailureDefaults(g.name, own)
+		}
+		c.dropUnknownDeclines(own)
+	}
+	copyKey := prop.ErrorsDeadletterqueueCopyRecordEnable.Name()
+	if c.Set[LetterTopicKey] != "" && c.settingsAfter(own)[copyKey] == "" {
+		c.Set[copyKey] = Defaults[copyKey]
+	}
+	name := c.settingsAfter(own)[LetterTopicKey]
+	if name == "" || c.IsPlanned {
+		return nil
+	}
+	var reads []string
+	for tp := range present {
+		reads = append(reads, tp.topic)
+	}
+	if err := c.checkLetterTopic(ctx, cl, name, name != own[LetterTopicKey], reads); err != nil {
+		return c.letterTopicError(name, err)
+	}
+	return nil
 }
 
 // StartPending is the share.auto.offset.reset of a new queue until its start offsets are stored. It works like latest.
@@ -187,9 +251,6 @@ func (c *Creation) addDefaults(own map[string]string, isNew bool) {
 	if isNew || len(c.FutureTopics) > 0 || own[offsetResetKey] == StartPending {
 		unlessSet(prop.ShareAutoOffsetReset.Name())
 	}
-	if c.Set[prop.ErrorsDeadletterqueueTopicName.Name()] != "" {
-		unlessSet(prop.ErrorsDeadletterqueueCopyRecordEnable.Name())
-	}
 }
 
 // addDispatch gives the group gregor's dispatch, which any value of gregor.share.order selects. A cluster with Apache Kafka
@@ -224,6 +285,7 @@ func (c *Creation) missingStarts(
 	if err != nil {
 		return nil, err
 	}
+	var skipped []string
 	reads := map[string]bool{}
 	for tp := range has {
 		reads[tp.topic] = true
@@ -242,6 +304,8 @@ func (c *Creation) missingStarts(
 			return nil, fmt.Errorf("cannot add the topic %s: %w", r.topic, errHasMembers)
 		case reads[r.topic] && !hasState:
 			r.at = r.start
+		case c.IsFromDefault && r.at > r.start:
+			skipped = append(skipped, r.topic)
 		default:
 			if err := r.checkOffset(c.From); err != nil {
 				return nil, err
@@ -249,116 +313,8 @@ func (c *Creation) missingStarts(
 		}
 		out = append(out, Start{Topic: r.topic, Partition: r.partition, Previous: -1, Start: r.at, End: r.end})
 	}
+	if len(skipped) > 0 {
+		return nil, &NoStartError{slices.Compact(skipped)}
+	}
 	return out, nil
-}
-
-// letterOverhead is the space, in bytes, that a dead-letter topic gets for the headers of a letter.
-const letterOverhead = 4096
-
-// defaultMaxMessageBytes is Kafka's default of max.message.bytes.
-const defaultMaxMessageBytes = 1<<20 + 12
-
-// LetterTopicChoices returns the settings of a new dead-letter topic, the best ones first. The others are for a
-// cluster whose topic rules reject them. The arguments are the values of max.message.bytes of the topics that its
-// queues read; "" stands for one that the user may not read.
-func LetterTopicChoices(maxMessageBytes []string) []map[string]string {
-	var largest int64
-	for _, text := range maxMessageBytes {
-		n, err := strconv.ParseInt(text, 10, 32)
-		if err != nil {
-			n = defaultMaxMessageBytes
-		}
-		largest = max(largest, n)
-	}
-	largest = cmp.Or(largest, defaultMaxMessageBytes)
-	enable, policy := prop.ErrorsDeadletterqueueGroupEnable.Name(), prop.CleanupPolicy.Name()
-	withSize := func(n int64) map[string]string {
-		size := strconv.FormatInt(min(n, math.MaxInt32), 10)
-		return map[string]string{enable: "true", policy: "delete", prop.MaxMessageBytes.Name(): size}
-	}
-	return []map[string]string{
-		withSize(largest + letterOverhead), withSize(largest), {enable: "true", policy: "delete"}, {enable: "true"},
-	}
-}
-
-// SmallLetterTopicWarning describes a dead-letter topic that did not get the first of LetterTopicChoices.
-func SmallLetterTopicWarning(name string) string {
-	return "the topic rules limit the settings of " + name + ", so the dead letter of a large job can lose its content"
-}
-
-// prepareLetterTopic creates a dead-letter topic, or lets an existing topic take letters. It returns the value of
-// Created.LetterTopicResult.
-func (c *Creation) prepareLetterTopic(ctx context.Context, cl *kgo.Client, name string) (string, error) {
-	if slices.Contains(c.Topics, name) {
-		return "", errors.New("the group reads this topic; name another one")
-	}
-	if prefix := letterPrefix(ctx, cl); !strings.HasPrefix(name, prefix) {
-		return "", fmt.Errorf("the name must begin with %q, the brokers' %s", prefix, prop.ErrorsDeadletterqueueTopicNamePrefix.Name())
-	}
-	if len(c.FutureTopics) > 0 {
-		return "", nil
-	}
-	enable, of := prop.ErrorsDeadletterqueueGroupEnable.Name(), config.Resource{Kind: kmsg.ConfigResourceTypeTopic, Name: name}
-	values, err := config.Get(ctx, cl, of, false)
-	switch {
-	case err == nil && strings.EqualFold(values[enable], "true"):
-		return "", nil
-	case err == nil && c.DryRun:
-		return "enabled", nil
-	case err == nil:
-		return "enabled", config.Change(ctx, cl, of, map[string]string{enable: "true"}, nil)
-	case !errors.Is(err, kerr.UnknownTopicOrPartition):
-		return "", err
-	case c.DryRun:
-		return "created", nil
-	}
-	var limits []string
-	for _, source := range c.Topics {
-		limits = append(limits, strconv.Itoa(maxMessageBytes(ctx, cl, source)))
-	}
-	return "created", c.createLetterTopic(ctx, cl, name, LetterTopicChoices(limits))
-}
-
-func (c *Creation) createLetterTopic(
-	ctx context.Context, cl *kgo.Client, name string, choices []map[string]string,
-) (err error) {
-	for i, settings := range choices {
-		set := map[string]*string{}
-		for key, value := range settings {
-			set[key] = &value
-		}
-		_, err = topic.Create(ctx, cl, topic.Spec(name, -1, -1, set), topic.How{})
-		if err == nil && i > 0 {
-			c.Warnings = append(c.Warnings, SmallLetterTopicWarning(name))
-		}
-		if !errors.Is(err, kerr.PolicyViolation) {
-			break
-		}
-	}
-	return err
-}
-
-// letterPrefix returns the prefix of dead-letter topics, or "" if the client may not read it.
-func letterPrefix(ctx context.Context, cl *kgo.Client) string {
-	cluster, err := admin.Brokers(ctx, cl)
-	if err != nil || len(cluster.Brokers) == 0 {
-		return ""
-	}
-	values, err := config.Get(ctx, cl, config.Resource{Kind: kmsg.ConfigResourceTypeBroker, Name: fmt.Sprint(cluster.Brokers[0].NodeID)}, true)
-	if err != nil {
-		return ""
-	}
-	if prefix, ok := values[prop.ErrorsDeadletterqueueTopicNamePrefix.Name()]; ok {
-		return prefix
-	}
-	return "dlq." // brokers show this key only if it is set
-}
-
-// maxMessageBytes returns the size of the largest batch of a topic, or Kafka's default if the client may not read it.
-func maxMessageBytes(ctx context.Context, cl *kgo.Client, name string) int {
-	values, _ := config.Get(ctx, cl, config.Resource{Kind: kmsg.ConfigResourceTypeTopic, Name: name}, true)
-	if n, err := strconv.Atoi(values[prop.MaxMessageBytes.Name()]); err == nil {
-		return n
-	}
-	return defaultMaxMessageBytes
 }

@@ -22,9 +22,12 @@ func (s queueSettings) isOn(flag string) bool { return strings.EqualFold(s.of(fl
 
 // findWarnings returns the ways in which a queue can lose jobs or get wrong ones, although its settings are valid.
 func (c *Creation) findWarnings(ctx context.Context, cl *kgo.Client, s queueSettings) (warnings []string) {
-	if s.of("dead-letter-topic") == "" && !s.isOn("block-key") {
+	_, hasChosenLetters := s[LetterTopicKey]
+	if shortfall := c.support.Shortfall(); shortfall != "" {
+		warnings = append(warnings, shortfall)
+	} else if !hasChosenLetters && !s.isOn("block-key") {
 		limit := cmp.Or(s.of("delivery-limit"), "5 (the brokers' default)")
-		warnings = append(warnings, "a job is dropped if it is rejected, or its failed deliveries reach "+limit+"; --dead-letter-topic keeps it")
+		warnings = append(warnings, "a job is dropped if it is rejected, or its failed deliveries reach "+limit+"; --add-defaults keeps it")
 	}
 	if s.of("order") == "" {
 		warnings = append(warnings, "the cluster refuses gregor.share.order, so a worker may get more than max.poll.records; "+
@@ -38,7 +41,18 @@ func (c *Creation) findWarnings(ctx context.Context, cl *kgo.Client, s queueSett
 		return warnings
 	}
 	for _, name := range c.Topics {
-		topic, _ := config.Get(ctx, cl, config.Resource{Kind: kmsg.ConfigResourceTypeTopic, Name: name}, true) // the user may lack this right
+		entries, err := config.Describe(ctx, cl, topicResource(name), true)
+		if err != nil {
+			warnings = append(warnings, fmt.Sprintf("not checked whether %s keeps its jobs until they are due: %v", name, err))
+		}
+		topic := map[string]string{}
+		for _, e := range entries {
+			// A retention that nobody has chosen keeps the jobs of a group with gregor's dispatch.
+			keepsJobs := e.Key == prop.RetentionMs.Name() && e.Source == kmsg.ConfigSourceDefaultConfig.String()
+			if e.Value != nil && !keepsJobs {
+				topic[e.Key] = *e.Value
+			}
+		}
 		policy := topic[prop.CleanupPolicy.Name()]
 		if strings.Contains(policy, "compact") {
 			warnings = append(warnings, name+" is compacted, so a waiting job is deleted when its key gets a later record")

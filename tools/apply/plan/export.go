@@ -26,7 +26,8 @@ func Export(s *State) (*spec.File, error) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.Queues)) {
 		if q := s.Queues[name]; len(q.Topics) > 0 {
-			f.Queues = append(f.Queues, spec.Queue{Name: name, Topics: slices.Sorted(slices.Values(q.Topics)), Config: exportSettings(q.Own)})
+			settings := exportFailureSettings(exportSettings(q.Own))
+			f.Queues = append(f.Queues, spec.Queue{Name: name, Topics: slices.Sorted(slices.Values(q.Topics)), Config: settings})
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.Users)) {

@@ -103,21 +103,45 @@ func (p *planner) maxMessageBytes(t spec.Topic) string {
 
 // checkLetterTopic only warns about a queue that already has this topic, and begins to read nothing.
 func (p *planner) checkLetterTopic(q spec.Queue, t spec.Topic) {
-	var problem string
-	takesLetters, _ := canonical(configs.Topic, takesLettersKey, cmp.Or(t.Config[takesLettersKey], "true"))
-	switch {
-	case slices.Contains(q.Topics, t.Name):
-		problem = "the queue reads its dead-letter topic " + t.Name + ": name another one"
-	case !strings.EqualFold(takesLetters, "true"):
-		problem = t.Name + ` is not a dead-letter topic: declare it with "` + takesLettersKey + `: true"`
-	default:
+	present := p.state.Queues[q.Name]
+	problem := p.letterTopicProblem(q, t, present.Own[letterTopicKey] != t.Name)
+	if problem == "" {
 		return
 	}
-	present := p.state.Queues[q.Name]
 	isNew := func(topic string) bool { return !slices.Contains(present.Topics, topic) }
 	if present.Own[letterTopicKey] != t.Name || slices.ContainsFunc(q.Topics, isNew) {
 		p.problems.Add(q.At.Of(letterTopicKey), "%s", problem)
 	} else {
 		p.warn(q.At.Of(letterTopicKey).Sprintf("%s", problem))
 	}
+}
+
+// letterTopicProblem returns why the queue cannot use this dead-letter topic, or "".
+func (p *planner) letterTopicProblem(q spec.Queue, t spec.Topic, isNew bool) string {
+	present, exists := p.state.Topics[t.Name]
+	takesLetters, _ := canonical(configs.Topic, takesLettersKey, cmp.Or(t.Config[takesLettersKey], "true"))
+	isDefault := p.state.Support.IsDefaultLetterTopic(t.Name, q.Name, q.Topics)
+	isForeign := exists && p.implied[t.Name] && !strings.EqualFold(present.Own[takesLettersKey], "true")
+	policyKey := prop.CleanupPolicy.Name()
+	policy := cmp.Or(t.Config[policyKey], present.Own[policyKey], present.Inherited[policyKey])
+	switch {
+	case slices.Contains(q.Topics, t.Name), isNew && slices.Contains(p.state.Queues[q.Name].Topics, t.Name):
+		return "the queue reads its dead-letter topic " + t.Name + ": name another one"
+	case !strings.EqualFold(takesLetters, "true"), isNew && isDefault && isForeign:
+		return t.Name + ` is not a dead-letter topic: declare it with "` + takesLettersKey + `: true"`
+	}
+	if err := cmp.Or(p.state.Support.CheckLetterTopic(t.Name), configs.CheckLetterTopicPolicy(t.Name, policy)); err != nil {
+		return err.Error()
+	}
+	return ""
+}
+
+// LetterTopicHint returns the alternatives to a dead-letter topic that the user may not read or create.
+func LetterTopicHint(f *spec.File, topic string) string {
+	for _, q := range f.Queues {
+		if q.Config[letterTopicKey] == topic {
+			return " (the dead-letter topic of " + q.Name + "; its " + letterTopicKey + " can name another one, or none)"
+		}
+	}
+	return ""
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/gregorbroker/gregor/tools/admin/acl"
 	"github.com/gregorbroker/gregor/tools/admin/config"
 	"github.com/gregorbroker/gregor/tools/admin/quota"
+	"github.com/gregorbroker/gregor/tools/admin/share"
 	"github.com/gregorbroker/gregor/tools/apply/spec"
 	"github.com/gregorbroker/gregor/tools/human"
 	"github.com/gregorbroker/gregor/tools/transfer"
@@ -30,6 +31,9 @@ type State struct {
 	TopicDefaults map[string]string
 	// RejectedLetterTopics counts, by topic, the elements of share.LetterTopicChoices that the topic rules reject.
 	RejectedLetterTopics map[string]int
+
+	// Support is known only if QueueThatNeedsSupport returns a queue.
+	Support share.Support
 
 	LacksAuthorizer bool
 	// CallerOperations has bit n set if the brokers allow the caller operation n on the cluster.

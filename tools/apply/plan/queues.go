@@ -61,6 +61,9 @@ func (p *planner) planQueue(q spec.Queue, isDeclared map[string]bool) {
 		p.warn(q.At.Sprintf(`the queue %s gets the existing records, because it already has %s=earliest: `+
 			`"from: latest" skips them`, q.Name, offsetResetKey))
 	}
+	if shortfall := p.state.Support.Shortfall(); shortfall != "" && change.IsNew {
+		p.warn(q.At.Sprintf("the queue %s: %s", q.Name, shortfall))
+	}
 	wanted := p.withQueueDefaults(q, change, present.Own)
 	if len(awaited) > 0 {
 		wanted[offsetResetKey] = share.StartOfNewTopics

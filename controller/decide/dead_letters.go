@@ -1,0 +1,67 @@
+package decide
+
+import (
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gregorbroker/gregor/controller/image"
+	"github.com/gregorbroker/gregor/protocol/configs"
+	"github.com/gregorbroker/gregor/protocol/configs/prop"
+)
+
+var letterTopicKey = prop.ErrorsDeadletterqueueTopicName.Name()
+
+// checkDeadLetters rejects a change after which the dead letters of a group could not be written. It judges only
+// what changes, so an older setting prevents no other change.
+func (e *Env) checkDeadLetters(res image.Resource, before, after map[string]string) *Error {
+	switch name := after[letterTopicKey]; {
+	case res.Type == image.GroupResource && name != "" && name != before[letterTopicKey]:
+		return e.checkLetterTopic(name)
+	case res.Type == image.TopicResource && e.letterPolicyError(res.Name, before) == nil && before[mirrorSourceKey] == "":
+		return e.checkNewPolicy(res.Name, after)
+	}
+	return nil
+}
+
+// checkLetterTopic accepts a topic that does not exist or takes no letters yet, because the letters wait for it.
+func (e *Env) checkLetterTopic(name string) *Error {
+	if err := configs.CheckLetterTopicName(name, ""); err != nil {
+		return errorf(kerr.InvalidConfig, "%v", err)
+	}
+	// The brokers write the letters with their own permissions. As in Kafka, all groups may use the topics with the prefix.
+	brokers := e.Config.Overlay(e.Image.Configs.Of(image.Resource{Type: image.BrokerResource}))
+	hasPrefix := strings.HasPrefix(name, brokers.String(prop.ErrorsDeadletterqueueTopicNamePrefix))
+	if !hasPrefix && e.MayFill != nil && !e.MayFill(name) {
+		return errorf(kerr.TopicAuthorizationFailed, "To name the dead-letter topic %s, the user needs WRITE or ALTER_CONFIGS on it.", name)
+	}
+	own := e.Image.Configs.Of(image.Resource{Type: image.TopicResource, Name: name})
+	if e.Image.Topics.ByName(name) == nil || own[mirrorSourceKey] != "" { // a copy has the settings of its original
+		return nil
+	}
+	if err := e.letterPolicyError(name, own); err != nil {
+		return errorf(kerr.InvalidConfig, "%v", err)
+	}
+	return nil
+}
+
+// checkNewPolicy rejects the compaction of a topic that has a group's dead letters.
+func (e *Env) checkNewPolicy(topic string, settings map[string]string) *Error {
+	err := e.letterPolicyError(topic, settings)
+	if err == nil || !strings.EqualFold(settings[prop.ErrorsDeadletterqueueGroupEnable.Name()], "true") {
+		return nil
+	}
+	isNamed := false
+	e.Image.Configs.EachOf(image.GroupResource, func(_ string, values map[string]string) {
+		isNamed = isNamed || values[letterTopicKey] == topic
+	})
+	if isNamed {
+		return errorf(kerr.InvalidConfig, "%v", err)
+	}
+	return nil
+}
+
+func (e *Env) letterPolicyError(topic string, settings map[string]string) error {
+	policy, _ := e.topicValue(definition(image.TopicResource, prop.CleanupPolicy.Name()), settings)
+	return configs.CheckLetterTopicPolicy(topic, *policy)
+}
