@@ -35,7 +35,7 @@ func (b *bench) workerRates(brokers string, newTopic func() (string, error)) (fi
 		if err != nil {
 			return nil, err
 		}
-		if out, err := exec.Command(b.gregor, "share", "create", topic, topic, x.flag, "-b", brokers).CombinedOutput(); err != nil {
+		if out, err := exec.Command(b.gregor, "share", "create", topic, topic, "--retry-delay=0", x.flag, "-b", brokers).CombinedOutput(); err != nil {
 			return nil, fmt.Errorf("share create: %w: %s", err, out)
 		}
 		if err := sendJobs(brokers, topic); err != nil {

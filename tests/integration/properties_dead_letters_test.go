@@ -2,7 +2,6 @@ package integration
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -122,10 +121,7 @@ func TestRejectedRecordsGoToTheDeadLetterTopic(t *testing.T) {
 			t.Fatal(err)
 		}
 		r.acknowledge(r.next(), reject)
-		rig.Until(r.b.T, "the letter waits for the permission", func() bool {
-			_, stats := r.describe()
-			return strings.Contains(stats[0].DeadLetterError, "does not take dead letters")
-		})
+		r.awaitLetterError("does not take dead letters")
 		r.configure("dlq.g", "min.insync.replicas", "2")
 		r.configure("dlq.g", "errors.deadletterqueue.group.enable", "true")
 		r.configure("dlq.g", "min.insync.replicas", "1")
@@ -157,21 +153,36 @@ func TestUndeliverableRecordsAreCopied(t *testing.T) {
 	})
 }
 
-// The name of a dead-letter topic must have the configured prefix. Without this rule, a member could
-// write to any topic by rejecting records.
-func TestDeadLetterTopicMustHaveThePrefix(t *testing.T) {
+// The broker creates no topic without the prefix, or a member could create any topic by rejecting records.
+func TestDeadLetterTopicWithoutThePrefix(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
-		r := startDeadLetters(t, "other")
-		if err := r.b.Create("other", 1, 1); err != nil {
-			t.Fatal(err)
-		}
-		r.configure("other", "errors.deadletterqueue.group.enable", "true")
+		r := startDeadLetters(t, "other", "errors.deadletterqueue.auto.create.topics.enable=true")
 		r.acknowledge(r.next(), reject)
-		r.b.AwaitOutput("records could not be written to the dead-letter topic", `"topic": "t", "partition": 0, "first_offset": 0, "last_offset": 0`)
+		r.awaitLetterError("the topic other does not exist")
+		rig.Must(t, r.b.Create("other", 1, 1))
+		r.configure("other", "errors.deadletterqueue.group.enable", "true")
 		r.finished(1)
-		ends, err := kadm.NewClient(r.b.Client).ListEndOffsets(t.Context(), "other")
-		if err != nil || slices.ContainsFunc(ends.Offsets().Sorted(), func(o kadm.Offset) bool { return o.At != 0 }) {
-			t.Fatalf("the topic has the ends %v, %v", ends, err)
+		r.awaitLetterCounts(1, 0, 0)
+
+		admin, key := kadm.NewClient(r.b.Client), "errors.deadletterqueue.topic.name.prefix"
+		_, err := admin.AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{Name: key, Value: new("dlq.")}})
+		rig.Must(t, err)
+		r.acknowledge(r.next(), reject)
+		r.awaitLetterError(`must begin with "dlq."`)
+		if err := r.b.groupConfig("errors.deadletterqueue.topic.name", "another"); err == nil {
+			t.Error("a name without the configured prefix is accepted")
 		}
+		_, err = admin.AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{Op: kadm.DeleteConfig, Name: key}})
+		rig.Must(t, err)
+		r.awaitLetterCounts(2, 0, 0)
+	})
+}
+
+// awaitLetterError waits until the leader names a cause for which letters wait.
+func (r *shareReader) awaitLetterError(cause string) {
+	r.b.T.Helper()
+	rig.Until(r.b.T, "the letters wait: "+cause, func() bool {
+		_, stats := r.describe()
+		return len(stats) > 0 && strings.Contains(stats[0].DeadLetterError, cause)
 	})
 }

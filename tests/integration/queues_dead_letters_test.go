@@ -181,25 +181,29 @@ func TestDeadLettersOfLargeBatchesAreWhole(t *testing.T) {
 	}
 }
 
-// The topic can never take two of five letters: one is too large, and one has no key although the topic is compacted.
+// The letters wait while their topic is compacted, or too small for any letter. Then one of five is still too large.
 func TestRefusedDeadLettersHoldNoOthersBack(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
 		r := startCopies(t)
-		r.createLetterTopic("max.message.bytes", "2000", "cleanup.policy", "compact")
+		r.createLetterTopic("max.message.bytes", "100", "cleanup.policy", "compact")
 		large, v := make([]byte, 3000), []byte("v")
 		rand.Read(large)
 		r.sendBatch(batch.Gzip, []byte("a"), v, []byte("large"), large, []byte("b"), v, nil, v, []byte("c"), v)
 		r.answerAll(reject)
+		r.awaitLetterError("compaction would delete")
+		r.configure("dlq.g", "cleanup.policy", "delete")
+		r.awaitLetterError("larger than max.message.bytes")
+		r.configure("dlq.g", "max.message.bytes", "2000")
 		r.finished(5)
 		keys := ""
-		for _, l := range r.letters(3) {
+		for _, l := range r.letters(5) {
 			keys += string(l.Key)
 		}
 		if keys != "abc" {
 			t.Errorf("the letters have the keys %q", keys)
 		}
-		r.b.AwaitOutput("ERROR", `"first_offset": 1, "last_offset": 1`, "max.message.bytes", `"first_offset": 3, "last_offset": 3`)
-		r.awaitLetterCounts(3, 2, 0)
+		r.b.AwaitOutput("ERROR", `"first_offset": 1, "last_offset": 1`, "max.message.bytes")
+		r.awaitLetterCounts(4, 1, 0)
 	})
 }
 
@@ -234,10 +238,10 @@ func TestGroupReadsItsDeadLetterTopic(t *testing.T) {
 		r.configure("t", "errors.deadletterqueue.group.enable", "true")
 		rig.Must(r.b.T, r.b.groupConfig("errors.deadletterqueue.topic.name", "t"))
 		r.acknowledge(r.next(), reject)
+		r.awaitLetterError("the group reads its own dead-letter topic")
+		r.createLetterTopic()
+		rig.Must(r.b.T, r.b.groupConfig("errors.deadletterqueue.topic.name", "dlq.g"))
 		r.finished(1)
-		if offsets, _ := r.describe(); offsets[0].Lag != 0 {
-			t.Fatalf("the topic has got the letter: %+v", offsets[0])
-		}
-		r.b.AwaitOutput("the group reads its own dead-letter topic")
+		r.awaitLetterCounts(1, 0, 0)
 	})
 }

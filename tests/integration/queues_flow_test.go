@@ -212,13 +212,14 @@ func TestQueueCreationNamesWhatLosesJobs(t *testing.T) {
 		c.CreateTopic("short", map[string]string{"retention.ms": "60000"}, []int32{1})
 		c.CreateTopic("table", map[string]string{"cleanup.policy": "compact"}, []int32{1})
 		for line, want := range map[string]string{
-			"a jobs --delivery-limit 3":                         "deliveries reach 3",
-			"workers jobs --dead-letter-topic dlq.jobs":         "aborted transactions",
-			"b short --dead-letter-topic dlq.jobs --delay 2m":   "after 1m0s, before they are due",
-			"c short --dead-letter-topic dlq.jobs --scheduled":  "more than 1m0s ahead",
-			"d table --dead-letter-topic dlq.jobs --scheduled":  "table is compacted",
-			"e short --dead-letter-topic dlq.jobs --delay 10s":  "",
-			"f table --order key --block-key --retry-delay 10m": "",
+			"a jobs --dead-letter-topic none":                            "",
+			"workers jobs --delivery-limit 3 --isolation read_committed": "deliveries reach 3",
+			"g jobs --scheduled":                                         "",
+			"b short --dead-letter-topic dlq.jobs --delay 2m":            "after 1m0s, before they are due",
+			"c short --dead-letter-topic dlq.jobs --scheduled":           "more than 1m0s ahead",
+			"d table --dead-letter-topic dlq.jobs --scheduled":           "table is compacted",
+			"e short --dead-letter-topic dlq.jobs --delay 10s":           "",
+			"f table --order key --block-key --retry-delay 10m":          "",
 		} {
 			out, err := c.CommandAt(1, cli.ShareCommand(), strings.Fields("create "+line)...)
 			if err != nil || !strings.Contains(out, want) || strings.Count(out, "warning:") != min(1, len(want)) {

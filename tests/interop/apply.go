@@ -20,6 +20,8 @@ queues:
   - name: packers
     topics: ["1.10"]
     config:
+      errors.deadletterqueue.topic.name: none
+      gregor.share.retry.backoff.ms: "0"
       share.record.lock.duration.ms: "20000"
 acls:
   - principal: User:shop

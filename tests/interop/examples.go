@@ -44,8 +44,8 @@ func (t *c) runSecuredWorkers() {
 	asAdmin := func(script string) string {
 		return e.mustSucceed(`gregor() { command gregor "$@" --command-config prod/admin/client.properties; }; ` + script)
 	}
-	asAdmin(`gregor topic create mails jobs results; gregor share create workers jobs --exactly-once
-		gregor share create senders mails --dead-letter-topic dlq.mails`)
+	asAdmin(`gregor topic create mails jobs results; gregor share create workers jobs --exactly-once --retry-delay 0
+		gregor share create senders mails --retry-delay 0 --dead-letter-topic dlq.mails`)
 	asAdmin(e.recipe("queues.md", "ACLs for workers"))
 	for _, queue := range []struct {
 		workers                       map[string][]string

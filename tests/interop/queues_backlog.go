@@ -35,7 +35,7 @@ func orderedBacklog(t *c) {
 	k.three(k.ours, k.ours, k.ours)
 	k.mustRun("topic create jobs --partitions 3")
 	k.mustRun("topic create results --partitions 1") // the clients have different partitioners
-	k.mustRun("share create workers jobs --order key --exactly-once --dead-letter-topic dlq.jobs")
+	k.mustRun("share create workers jobs --order key --exactly-once --retry-delay 0 --dead-letter-topic dlq.jobs")
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Minute)
 	defer cancel()
 	r := &jobRun{cluster: k, ctx: ctx, workers: map[string][]*queueWorker{}, cl: k.kgo(kgo.DefaultProduceTopic("jobs"), kgo.ProducerLinger(time.Second), kgo.MaxBufferedRecords(backlogJobs))}

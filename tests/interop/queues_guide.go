@@ -60,7 +60,7 @@ func guideExamples(t *c) {
 	k.three(k.ours, k.ours, k.ours)
 	shared.brokers = k.addresses()
 	k.mustRun("topic create jobs results --partitions 6")
-	k.mustRun("share create workers jobs --exactly-once --lock-duration 1h") // a lock that is left behind fails the test
+	k.mustRun("share create workers jobs --exactly-once --lock-duration 1h --retry-delay 0") // a lock that is left behind fails the test
 	failures := make(chan *c, len(shared.plain)*len(queueExamples))
 	var languages sync.WaitGroup
 	for language := range shared.plain {
@@ -105,10 +105,10 @@ func (r *guideRun) try(example queueExample) bool {
 	return ok
 }
 
-// create creates the topic and the group.
+// create creates the topic and the group. A failed job returns at once, unless the flags have another delay.
 func (r *guideRun) create(flags string) {
 	r.mustRun("topic create " + r.queue + " --partitions 6")
-	r.mustRun(fmt.Sprintf("share create %s %s %s", r.queue, r.queue, flags))
+	r.mustRun(fmt.Sprintf("share create %s %s --retry-delay 0 %s", r.queue, r.queue, flags))
 }
 
 // jobs returns n jobs whose values begin with their numbers. The keys take turns. `kinds` has the ends of some values.

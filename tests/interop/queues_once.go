@@ -76,7 +76,7 @@ func exactlyOnce(t *c, jobs, rounds int) {
 		"transaction.state.log.replication.factor": "3", "transaction.state.log.min.isr": "2"}
 	k.three(k.ours, k.ours, k.ours)
 	k.mustRun("topic create jobs results --partitions 3")
-	k.mustRun(fmt.Sprintf("share create workers jobs --exactly-once --lock-duration %v --delivery-limit 25", jobLock))
+	k.mustRun(fmt.Sprintf("share create workers jobs --exactly-once --lock-duration %v --delivery-limit 25 --retry-delay 0", jobLock))
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Minute)
 	defer cancel()
 	r := &jobRun{cluster: k, ctx: ctx, cl: k.kgo(kgo.DefaultProduceTopic("jobs"), kgo.MetadataMinAge(100*time.Millisecond)), workers: map[string][]*queueWorker{}}

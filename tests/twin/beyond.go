@@ -119,6 +119,7 @@ var beyond = []struct {
 		"The partitions of a share session [deliver equal numbers of records](queues.md#fairness-between-partitions), and the assignor spreads each topic evenly. In Kafka, a worker's commits change which partitions it is served from (KAFKA-21344).",
 		"A WriteShareGroupState with a batch that ends before it begins is answered INVALID_REQUEST. It makes Kafka's coordinator loop indefinitely.",
 		"Dead-letter topics of share groups (KIP-1191) are those of Kafka 4.4, but need no `share.version` 2. A record is archived only when its letter is stored, unless gregor.share.dead.letters.timeout.ms is set.",
+		"Unless `errors.deadletterqueue.topic.name.prefix` is set, a dead-letter topic needs no prefix if the client that names it has WRITE or ALTER_CONFIGS on it. A name that the brokers cannot use is rejected, and so is a compacted topic.",
 		"The start offset that share.auto.offset.reset chooses is stored at the first fetch, so DescribeShareGroupOffsets returns it from then on, unless the partition has never had a record. Kafka stores it with the first acknowledgement.",
 		"The [lag of a share group](../guide/queues.md#autoscale-workers-on-lag) counts neither deleted records, transaction markers, compacted batches, nor aborted records that the group does not read. Kafka counts every unfinished offset, so the lag of a group without members may never reach 0.",
 		"A broker sends a failed request for share state again after 20 ms, and then ever more rarely for 30 s. Kafka waits for a second before the second of its five attempts.",

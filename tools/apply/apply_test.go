@@ -227,8 +227,9 @@ func TestQueueStartsWhereItIsDeclared(t *testing.T) {
 	s := start(t, 1)
 	s.CreateTopic("jobs", nil, []int32{1})
 	s.Must(s.Client.ProduceSync(s.Ctx, &kgo.Record{Topic: "jobs"}).FirstErr())
-	const file = "topics: [{name: jobs}]\nqueues: [{name: all, topics: jobs, from: earliest}, {name: new, topics: jobs}]"
-	s.expect("Applied 2 changes", "admin", file, "--execute")
+	const file = "topics: [{name: jobs}]\nqueues: [{name: all, topics: jobs, from: earliest}, {name: new, topics: jobs, from: latest}]"
+	s.expect(`records in jobs already: give the queue new "from: earliest"`, "admin", strings.Replace(file, ", from: latest", "", 1), "--execute")
+	s.expect("Applied 14 changes", "admin", file, "--execute")
 	for name, want := range map[string]int64{"all": 0, "new": 1} {
 		offsets := share.AskOffsets(s.Ctx, s.Client, name)[name]
 		s.Must(offsets.Err)

@@ -36,18 +36,26 @@ func declaration(r *rand.Rand, name, passwordFile string) (file string, commands
 	pick := func(choices ...string) string { return choices[r.IntN(len(choices))] }
 	size, order := pick("1000000", "3000000"), pick("none", "key")
 	topics := pick(name, name+" old")
+	from, fromFlag := "", ""
+	if topics != name {
+		from, fromFlag = " from: latest,", " --from latest"
+	}
+	letters, lettersFlag := "", ""
+	if choice := pick("", "none", "dlq."+name); choice != "" {
+		letters, lettersFlag = ", errors.deadletterqueue.topic.name: "+choice, " --dead-letter-topic "+choice
+	}
 	operation := pick("write", "two-phase-commit")
 	rate := pick("1MiB", "5MB")
 	file = fmt.Sprintf(`topics: [{name: %[1]s, partitions: 2, config: {max.message.bytes: %[2]s}}]
 queues:
-- {name: %[1]s, topics: [%[3]s], config: {gregor.share.order: %[4]s, errors.deadletterqueue.topic.name: dlq.%[1]s}}
+- {name: %[1]s, topics: [%[3]s],%[8]s config: {gregor.share.order: %[4]s%[9]s}}
 users: [{name: %[1]s, passwordFile: %[5]q}]
 acls: [{principal: "User:%[1]s", operations: %[6]s, transactionalId: t}]
 quotas: [{user: %[1]s, config: {producer_byte_rate: %[7]s}}]`,
-		name, size, strings.ReplaceAll(topics, " ", ","), order, passwordFile, operation, rate)
+		name, size, strings.ReplaceAll(topics, " ", ","), order, passwordFile, operation, rate, from, letters)
 	return file, []string{
 		fmt.Sprintf("topic create %s --partitions 2 --config max.message.bytes=%s", name, size),
-		fmt.Sprintf("share create %s %s --order %s --dead-letter-topic dlq.%[1]s", name, topics, order),
+		fmt.Sprintf("share create %s %s --order %s", name, topics, order) + fromFlag + lettersFlag,
 		fmt.Sprintf("user create %s --password-file %s", name, passwordFile),
 		fmt.Sprintf("acl allow User:%s %s --transactional-id t", name, operation),
 		fmt.Sprintf("quota set --user %s producer_byte_rate=%s", name, rate),
@@ -196,7 +204,7 @@ func TestQueueThatSkipsOldRecordsGetsAllOfANewTopic(t *testing.T) {
 	s.CreateTopic("old", nil, []int32{1})
 	s.Must(s.Client.ProduceSync(s.Ctx, &kgo.Record{Topic: "old"}).FirstErr())
 	for reset, option := range map[string]string{
-		"earliest": "from: latest", "latest": "config: {share.auto.offset.reset: latest}",
+		"earliest": "from: latest", "latest": "from: latest, config: {share.auto.offset.reset: latest}",
 	} {
 		for requests, isComplete := int32(1), false; !isComplete; requests++ {
 			name := fmt.Sprint(reset, requests)
@@ -228,15 +236,4 @@ func TestWaitingWorkerGetsAllOfANewTopicDespiteItsReset(t *testing.T) {
 	s.Must(s.NewClient(kgo.ShareGroup("q"), kgo.ConsumeTopics("q")).PollFetches(s.Ctx).Err())
 	s.expect("-> latest", "admin", file, "--execute")
 	s.expect("No changes", "admin", file, "--check")
-}
-
-func TestPlanWarnsOfSkippedRecords(t *testing.T) {
-	s := start(t, 1)
-	s.CreateTopic("jobs", nil, []int32{1})
-	s.Must(s.Client.ProduceSync(s.Ctx, &kgo.Record{Topic: "jobs"}).FirstErr())
-	p, err := (&apply.Run{Client: s.Client}).Plan(s.Ctx, s.load("queues: [{name: q, topics: jobs}]"))
-	s.Must(err)
-	if !strings.Contains(fmt.Sprint(p.Warnings), "the queue q skips the existing records of jobs") {
-		t.Errorf("the warnings are %q", p.Warnings)
-	}
 }

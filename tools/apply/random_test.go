@@ -53,7 +53,9 @@ func (g generator) topicsAndQueues() string {
 	}
 	for _, name := range []string{"on", "wörkers"} {
 		g.queues[name] = slices.Compact(slices.Sorted(slices.Values(append(g.some(names...), g.queues[name]...))))
-		settings := g.some("gregor.share.order: key|partition", "share.delivery.count.limit: 3|4", "errors.deadletterqueue.topic.name: dlq.all")
+		settings := g.some("gregor.share.order: key|partition", "share.delivery.count.limit: 3|4")
+		settings = append(settings, "errors.deadletterqueue.topic.name: "+[]string{"dlq.all", "none"}[g.IntN(2)])
+		settings = append(settings, g.some("gregor.share.retry.backoff.ms: 0|5")...)
 		if len(g.queues[name]) > 0 {
 			queues = append(queues, fmt.Sprintf("{name: %s, topics: [%s], config: {%s}}", name, commas(g.queues[name]), commas(settings)))
 		}

@@ -78,7 +78,7 @@ has no write, and a transactional id no read.`,
 				return err
 			}
 			ask := func(ctx context.Context, cl *kgo.Client) ([]acl.Entry, error) {
-				warnings := []string{acl.Ineffective(ctx, cl, args[0])}
+				warnings := []string{acl.Warning(ctx, cl, args[0])}
 				for i := range entries {
 					warnings = append(warnings, misleadingResourceName(&entries[i]))
 				}

@@ -14,8 +14,8 @@ import (
 	"github.com/gregorbroker/gregor/tools/human"
 )
 
-// warnOfOrderedGroups names the share groups with an order that read topics with new partitions. It leaves out the groups
-// that it cannot describe, because the partitions are added all the same.
+// warnOfOrderedGroups names the share groups with an order that read topics with new partitions. It does not fail,
+// because the partitions are added all the same.
 func warnOfOrderedGroups(cmd *cobra.Command, o *Options, topics []string) {
 	if len(topics) == 0 {
 		return
@@ -23,7 +23,13 @@ func warnOfOrderedGroups(cmd *cobra.Command, o *Options, topics []string) {
 	_ = o.Run(func(cl *kgo.Client) error {
 		ctx, cancel := context.WithTimeout(cmd.Context(), 5*time.Second)
 		defer cancel()
-		ordered := share.OrderedTopics(ctx, cl)
+		ordered, unknown := share.OrderedTopics(ctx, cl)
+		for _, group := range slices.Sorted(maps.Keys(unknown)) {
+			if slices.ContainsFunc(unknown[group], func(topic string) bool { return slices.Contains(topics, topic) }) {
+				fmt.Fprintf(cmd.ErrOrStderr(), "warning: not checked whether the share group %s has an order, "+
+					"which new partitions break; that needs DESCRIBE_CONFIGS on the group\n", human.Text(group))
+			}
+		}
 		for _, group := range slices.Sorted(maps.Keys(ordered)) {
 			for _, topic := range ordered[group] {
 				if slices.Contains(topics, topic) {

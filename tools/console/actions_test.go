@@ -49,7 +49,7 @@ func TestButtonsFollowThePermissions(t *testing.T) {
 			{User: "viewer", Operation: "DescribeConfigs", Resource: "Cluster", Name: "kafka-cluster"}, {User: "owner", Operation: "All", Resource: "Topic", Name: "t"}}}, "admin")
 	writeRecords(t, cl, "t", kgo.KeyStringRecord("k", "v"))
 	admin, viewer, owner := open(t, c, "admin"), open(t, c, "viewer"), open(t, c, "owner")
-	admin.post("/queues/create", "queue", "q", "topics", "t").confirm()
+	admin.post("/queues/create", "queue", "q", "topics", "t", "from", "latest").confirm()
 	succeed(t, kadm.NewClient(cl).CommitAllOffsets(t.Context(), "g", kadm.Offsets{"t": {0: {At: 1}}}))
 	for path, buttons := range map[string][]string{
 		"/topics": {"Create topic"}, "/topics/t": {"Add partitions", "Empty topic", "Delete topic"}, "/topics/t/config": {"Change"}, "/topics/t/records": {"Produce a record"},

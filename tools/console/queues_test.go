@@ -43,7 +43,8 @@ func TestQueueIsCreatedWatchedAndRedriven(t *testing.T) {
 		"at least one topic":       {"queue", "q", "topics", " , "},
 		"there is no topic absent": {"queue", "q", "topics", "absent"},
 		"is not a duration":        {"queue", "q", "topics", "mails", "retry-delay", markup},
-		"must begin with":          {"queue", "q", "topics", "mails", "dead-letter-topic", "letters"},
+		"must not begin with":      {"queue", "q", "topics", "mails", "from", "latest", "dead-letter-topic", "__letters"},
+		"are records in mails":     {"queue", "q", "topics", "mails"},
 	} {
 		form.submit(fields...).is(http.StatusBadRequest).has(problem)
 	}
@@ -132,7 +133,7 @@ func TestQueueIsResetAndDeletedByThoseWhoMay(t *testing.T) {
 	c.write(c.cl, "mails", 0, "small", 9, 7, 5)
 	c.write(c.cl, "mails", 1, "small", 3)
 	b, page := open(t, c.Cluster, "admin"), groupPath("/queue", markup)
-	b.get("/queues/create").submit("queue", markup, "topics", "mails", "from", "earliest").confirm()
+	b.get("/queues/create").submit("queue", markup, "topics", "mails", "from", "earliest", "dead-letter-topic", "none").confirm()
 	form := b.await(page, "Backlog 4", "has no dead-letter topic").lacks("Redrive").click("Reset")
 
 	watcher := open(t, c.Cluster, "watcher")

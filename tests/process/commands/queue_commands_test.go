@@ -155,17 +155,18 @@ func TestQueueIsCreatedResetAndDeleted(t *testing.T) {
 		q.run(line, 2, want)
 	}
 	q.run("share create g absent", 1, "there is no topic absent; create it")
-	q.run("share create g mails --delivery-limit 1 --dead-letter-topic dlq.g", 1, "--delivery-limit 1: write a value from 2 to 10")
-	q.run("share create g mails --lock-duration 2h", 1, "the brokers allow at most 1m0s; write --job-timeout 2h0m0s instead")
-	q.run("share create g mails --lock-duration 1s", 1, "--lock-duration 1s: write a value from 15s to 1m0s, or change .*group.share.min.record.lock.duration.ms")
-	q.run("share create g mails --retry-delay 1h", 1, "--retry-delay 1h0m0s is longer than --max-retry-delay, which is 15m0s")
-	q.run("share create g mails --dead-letter-topic dead", 1, `must begin with "dlq."`)
-	q.run("share create g mails --dead-letter-topic dlq.g --dry-run", 0, `(?s)^g: would be created; nothing was changed\n.*mails +0 +1 +1\n`)
+	q.run("share create g mails --from latest --delivery-limit 1 --dead-letter-topic dlq.g", 1, "--delivery-limit 1: write a value from 2 to 10")
+	q.run("share create g mails --from latest --lock-duration 2h", 1, "the brokers allow at most 1m0s; write --job-timeout 2h0m0s instead")
+	q.run("share create g mails --from latest --lock-duration 1s", 1, "--lock-duration 1s: write a value from 15s to 1m0s, or change .*group.share.min.record.lock.duration.ms")
+	q.run("share create g mails --from latest --retry-delay 1h", 1, "--retry-delay 1h0m0s is longer than --max-retry-delay, which is 15m0s")
+	q.run("share create g mails other", 1, "there are records in mails already; add --from earliest")
+	q.run("share create g other --dead-letter-topic __dead", 1, "must not begin with __")
+	q.run("share create g mails --from latest --dead-letter-topic dlq.g --dry-run", 0, `(?s)^g: would be created; nothing was changed\n.*mails +0 +1 +1\n`)
 	q.run("share reset g --to earliest", 1, "no such group")
 	q.run("share delete g", 1, "no such group") // the refused commands have left neither a group nor settings
 	q.run("topic describe dlq.g", 1, "UNKNOWN_TOPIC")
 
-	const create = "share create g mails --order key --exactly-once --retry-delay 2s --max-retry-delay 1m --lock-duration 45s --delivery-limit 3 --dead-letter-topic dlq.g"
+	const create = "share create g mails --from latest --order key --exactly-once --retry-delay 2s --max-retry-delay 1m --lock-duration 45s --delivery-limit 3 --dead-letter-topic dlq.g"
 	q.run(create, 0, `(?s)^g: created\n.*copy.record.enable +true\n.*topic.name +dlq.g\n.*order +key\n.*backoff.max.ms +60000\n.*backoff.ms +2000\n.*`+
 		`transactions.enable +true\nshare.auto.offset.reset +earliest\n.*limit +3\n.*read_committed\n.*duration.ms +45000\n.*mails +0 +1 +1\nmails +1 +0 +0\n$`)
 	q.run("config show topic dlq.g", 0, "errors.deadletterqueue.group.enable +true")
@@ -262,7 +263,7 @@ func TestQueueShowsDelayedAndBlockedRecords(t *testing.T) {
 // With three partitions on three brokers, both the local and the remote count are used.
 func TestQueueLagReachesZeroAndComesBack(t *testing.T) {
 	q := startQueueCluster(t, 3, rig.Topic{Name: "jobs", Partitions: 3})
-	q.run("share create committed jobs", 0, "created")
+	q.run("share create committed jobs --retry-delay 0", 0, "created")
 	q.run("share create all jobs --isolation read_uncommitted", 0, "created")
 	q.awaitLag("committed", 3, 0)
 	writer := q.client(kgo.TransactionalID("writer"))

@@ -38,7 +38,7 @@ func (q *queueCluster) end(topic string) (sum int64) {
 func TestQueueRedrivesRejectedRecords(t *testing.T) {
 	q := startQueueCluster(t, 1, rig.Topic{Name: "jobs", Partitions: 2}, rig.Topic{Name: "secret"})
 	q.run("share redrive copies", 1, "no such group")
-	q.run("share create copies jobs", 0, "created")
+	q.run("share create copies jobs --retry-delay 0 --dead-letter-topic none", 0, "created")
 	q.run("share redrive copies", 1, "has no dead-letter topic")
 	q.run("share create copies jobs --dead-letter-topic dlq.jobs", 0, "changed")
 	q.run("share create bare jobs --dead-letter-topic dlq.jobs --copy-records=false", 0, "created")

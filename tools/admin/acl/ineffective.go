@@ -23,6 +23,18 @@ func Ineffective(ctx context.Context, cl *kgo.Client, who string) string {
 	return ineffective(BrokerSettings(ctx, cl), who)
 }
 
+// Warning is Ineffective, but also warns if the brokers do not show their configuration.
+func Warning(ctx context.Context, cl *kgo.Client, who string) string {
+	if strings.HasPrefix(who, principal.User+":") {
+		return ""
+	}
+	settings := BrokerSettings(ctx, cl)
+	if len(settings) == 0 {
+		return "not checked whether " + who + " matches a client, which needs DESCRIBE_CONFIGS on the cluster; a user begins with exactly User:"
+	}
+	return ineffective(settings, who)
+}
+
 // ineffective is Ineffective for brokers with the settings v.
 func ineffective(v map[string]string, who string) string {
 	switch {

@@ -420,7 +420,7 @@ func (p *examined) hang(id *string) int64 {
 
 func queueStandsStill(p *examined) {
 	p.start(gregortest.ClusterOptions{Topics: []gregortest.Topic{{Name: "t"}}})
-	p.run(ShareCommand, "create g t --order partition --block-key --delivery-limit 2")
+	p.run(ShareCommand, "create g t --order partition --block-key --delivery-limit 2 --retry-delay 0")
 	p.produce(p.cl, "t", 1)
 	cl := p.client(kgo.ShareGroup("g"), kgo.ConsumeTopics("t"))
 	for range 2 {
@@ -434,7 +434,7 @@ func queueStandsStill(p *examined) {
 
 func jobIsDiscarded(p *examined) {
 	p.start(gregortest.ClusterOptions{Topics: []gregortest.Topic{{Name: "t"}}})
-	p.run(ShareCommand, "create g t --scheduled")
+	p.run(ShareCommand, "create g t --scheduled --dead-letter-topic none")
 	job := &kgo.Record{Topic: "t", Headers: []kgo.RecordHeader{{Key: "gregor-deliver-at", Value: []byte("tomorrow")}}}
 	p.must(p.cl.ProduceSync(p.ctx, job).FirstErr())
 	p.produce(p.cl, "t", 1)

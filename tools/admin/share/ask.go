@@ -219,21 +219,25 @@ func (p *Partition) add(s *extensions.ShareStats) {
 	}
 }
 
-// OrderedTopics returns the topics of each share group that has an order. It leaves out what it cannot describe.
-func OrderedTopics(ctx context.Context, cl *kgo.Client) map[string][]string {
+// OrderedTopics returns the topics of each share group that has an order, and those of each group whose settings it
+// cannot read. It leaves out the groups that the user may not describe.
+func OrderedTopics(ctx context.Context, cl *kgo.Client) (ordered, unknown map[string][]string) {
 	listed, _ := groups.List(ctx, cl)
-	out := map[string][]string{}
+	ordered, unknown = map[string][]string{}, map[string][]string{}
 	for _, g := range listed {
 		if !g.IsShare() {
 			continue
 		}
-		values, _ := config.Get(ctx, cl, config.Resource{Kind: kmsg.ConfigResourceTypeGroupConfig, Name: g.Group}, false)
-		if order, ok := values[prop.GregorShareOrder.Name()]; !ok || strings.TrimSpace(order) == "none" {
+		out := ordered
+		values, err := config.Get(ctx, cl, config.Resource{Kind: kmsg.ConfigResourceTypeGroupConfig, Name: g.Group}, false)
+		if order, ok := values[prop.GregorShareOrder.Name()]; err != nil {
+			out = unknown
+		} else if !ok || strings.TrimSpace(order) == "none" {
 			continue
 		}
 		for _, t := range AskOffsets(ctx, cl, g.Group)[g.Group].Topics {
 			out[g.Group] = append(out[g.Group], t.Topic)
 		}
 	}
-	return out
+	return ordered, unknown
 }

@@ -224,7 +224,8 @@ func (r *redrive) recordOf(ctx context.Context, l *letter) (record *kgo.Record, 
 		record.Key, record.Value, record.Headers = original.Key, original.Value, original.Headers
 	}
 	if batchSize(record) > t.maxBytes {
-		return record, errors.New("the uncompressed record exceeds max.message.bytes of the topic"), nil
+		return record, errors.New("the uncompressed record exceeds max.message.bytes of the topic, " +
+			"which counts as 1 MiB without DESCRIBE_CONFIGS on it"), nil
 	}
 	return record, nil, nil
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strconv"
 
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
@@ -75,5 +76,8 @@ func exportFailureSettings(own map[string]string) map[string]string {
 	maps.Copy(out, own)
 	out[letterTopicKey] = cmp.Or(own[letterTopicKey], share.NoLetterTopic)
 	out[share.RetryDelayKey] = cmp.Or(own[share.RetryDelayKey], share.Declined[share.RetryDelayKey])
+	if out[share.RetryDelayKey] == strconv.Itoa(share.DefaultRetryDelayMs) {
+		delete(out, share.RetryDelayKey)
+	}
 	return out
 }

@@ -110,7 +110,7 @@ func addACLs(verb, button string) web.Action {
 		if u.Host != "*" {
 			c = c.Flag("host", u.Host)
 		}
-		preview := addPreview(r, u, acl.Ineffective(r.Context(), r.Client, u.Principal))
+		preview := addPreview(r, u, acl.Warning(r.Context(), r.Client, u.Principal))
 		return web.Plan{Preview: preview, Commands: []web.Command{c}, Button: button, Next: web.URL(web.ACLs.URL, "principal", u.Principal)}, nil
 	}
 	return web.Action{Needs: web.OnCluster(kmsg.ACLOperationAlter), Form: form, Plan: plan}

@@ -1,0 +1,117 @@
+package apply_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tools/cli"
+)
+
+// expectOf runs a command as a user, and looks for a text in the output and the error.
+func (s site) expectOf(user string, cmd *cobra.Command, line, want string) {
+	s.T.Helper()
+	got := fmt.Sprint(rig.CommandWith(s.T, s.as(user, user), cmd, strings.Fields(line)...))
+	if !strings.Contains(got, want) {
+		s.T.Fatalf("%s: got %s\nwant %q", line, got, want)
+	}
+}
+
+func TestTeamGetsItsDeadLetters(t *testing.T) {
+	s := start(t, 1)
+	s.command("acl allow User:ci all --topic shop. --group shop. --prefixed")
+	s.command("topic create shop.mails")
+	s.expectOf("ci", cli.ShareCommand(), "create shop.a shop.mails", "shop.mails.dlq.shop.a")
+	s.expectOf("ci", cli.ShareCommand(), "create shop.b shop.mails --dead-letter-topic shop.dead", "created")
+	s.expect("Applied", "ci", "queues: [{name: shop.c, topics: shop.mails}]", "--execute")
+	s.Must(s.Client.ProduceSync(s.Ctx, &kgo.Record{Topic: "shop.mails", Value: []byte("job")}).FirstErr())
+	for queue, topic := range map[string]string{"shop.a": "shop.mails.dlq.shop.a", "shop.b": "shop.dead", "shop.c": "shop.mails.dlq.shop.c"} {
+		worker := s.NewClient(kgo.ShareGroup(queue), kgo.ConsumeTopics("shop.mails"))
+		worker.PollFetches(s.Ctx).EachRecord(func(r *kgo.Record) { r.Ack(kgo.AckReject) })
+		s.Must(worker.FlushAcks(s.Ctx))
+		letters := s.NewClient(kgo.ConsumeTopics(topic)).PollFetches(s.Ctx).Records()
+		if len(letters) != 1 || string(letters[0].Value) != "job" {
+			t.Fatalf("%s has the letters %v", topic, letters)
+		}
+	}
+}
+
+func TestUnusableLetterTopicChangesNothing(t *testing.T) {
+	s := start(t, 1)
+	s.command("acl allow User:ci all --topic shop. --group shop. --prefixed")
+	s.command("acl allow User:ci read describe-configs --topic foreign")
+	s.command("topic create shop.mails foreign shop.mails.dlq.shop.taken")
+	s.command("topic create shop.table --config cleanup.policy=compact")
+	s.command("share create other foreign")
+	before := s.export()
+	const set = "set group shop.q errors.deadletterqueue.topic.name="
+	s.expectOf("ci", cli.ConfigCommand(), set+"foreign.dlq.other", "needs WRITE or ALTER_CONFIGS")
+	s.expectOf("ci", cli.ConfigCommand(), set+"shop.table", "compaction would delete")
+	s.expectOf("ci", cli.ConfigCommand(), set+"__shop", "must not begin with __")
+	s.expectOf("admin", cli.ConfigCommand(), "set topic foreign.dlq.other cleanup.policy=compact", "compaction would delete")
+	s.expectOf("ci", cli.ShareCommand(), "create shop.q foreign", "--dead-letter-topic names another one, or none")
+	s.expectOf("ci", cli.ShareCommand(), "create shop.taken shop.mails", "is no dead-letter topic")
+	s.expect("can name another one, or none", "ci", "queues: [{name: shop.q, topics: foreign}]", "--execute")
+	s.expect("is not a dead-letter topic", "ci", "queues: [{name: shop.taken, topics: shop.mails}]", "--execute")
+
+	_, err := s.Admin.AlterBrokerConfigs(s.Ctx, []kadm.AlterConfig{{Name: "errors.deadletterqueue.topic.name.prefix", Value: new("dead.")}})
+	s.Must(err)
+	s.expectOf("ci", cli.ShareCommand(), "create shop.q shop.mails", `must begin with "dead."`) // ci cannot read the prefix
+	s.expect(`must begin with "dead."`, "ci", "queues: [{name: shop.q, topics: shop.mails}]", "--execute")
+	s.expectOf("admin", cli.ShareCommand(), "create shop.q shop.mails --dry-run", "dead.shop.mails.dlq.shop.q")
+	if after := s.export(); after != before {
+		t.Errorf("the cluster has changed:\n%s", after)
+	}
+	s.expectOf("ci", cli.ShareCommand(), "create shop.q foreign --dead-letter-topic none", "created")
+}
+
+func TestOnlyNewQueuesGetTheFailureDefaults(t *testing.T) {
+	s := start(t, 1)
+	s.command("topic create jobs")
+	const declined = "--retry-delay 0 --dead-letter-topic none"
+	s.command("share create old jobs " + declined)
+	s.expectOf("admin", cli.ConfigCommand(), "unset group old errors.deadletterqueue.topic.name gregor.share.retry.backoff.ms", "<nil>")
+	s.command("share create declined jobs " + declined)
+	s.command("share create new jobs")
+	for _, name := range []string{"old", "declined", "new"} {
+		s.expectOf("admin", cli.ShareCommand(), "create "+name+" jobs", "unchanged")
+		s.expect("No changes", "admin", "queues: [{name: "+name+", topics: jobs}]")
+	}
+	prune := []string{"--prune=settings", "--scope=*"}
+	s.expect("No changes", "admin", "queues: [{name: new, topics: jobs}, {name: old, topics: jobs}]", prune...)
+	exported := s.export()
+	s.expect("No changes", "admin", exported, prune...)
+	other := start(t, 1)
+	other.expect("Applied", "admin", exported, "--execute")
+	if copied := other.export(); copied != exported {
+		t.Errorf("the copy is\n%s\nwant\n%s", copied, exported)
+	}
+
+	const fix = "create old jobs --add-defaults"
+	report, _ := rig.CommandWith(t, s.as("admin", "admin"), cli.DoctorCommand())
+	if !strings.Contains(report, "'gregor share "+fix+"'") || strings.Count(report, "--add-defaults") != 1 {
+		t.Errorf("doctor prints\n%s", report)
+	}
+	if out := s.command("share " + fix); !strings.Contains(out, "jobs.dlq.old") || !strings.Contains(out, "30000") {
+		t.Errorf("the fix prints\n%s", out)
+	}
+}
+
+func TestSkippedChecksAreNamed(t *testing.T) {
+	s := start(t, 1)
+	s.command("topic create jobs")
+	s.command("share create ordered jobs --order key")
+	s.command("acl allow User:ci read alter --topic jobs")
+	s.command("acl allow User:ci describe --group ordered")
+	s.command("acl allow User:ci all --topic own --group own")
+	s.command("acl allow User:ci alter --cluster")
+	s.expectOf("ci", cli.TopicCommand(), "add-partitions jobs --to 2", "not checked whether the share group ordered")
+	s.expectOf("ci", cli.ShareCommand(), "create own jobs --dead-letter-topic own --dry-run", "the limit of jobs is not known")
+	s.expectOf("ci", cli.ShareCommand(), "create own jobs --dead-letter-topic own --scheduled", "not checked whether jobs keeps")
+	s.expectOf("ci", cli.ACLCommand(), "deny user:eve read --topic jobs", "not checked whether user:eve matches")
+}
