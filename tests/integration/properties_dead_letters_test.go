@@ -156,7 +156,7 @@ func TestUndeliverableRecordsAreCopied(t *testing.T) {
 // The broker creates no topic without the prefix, or a member could create any topic by rejecting records.
 func TestDeadLetterTopicWithoutThePrefix(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
-		r := startDeadLetters(t, "other", "errors.deadletterqueue.auto.create.topics.enable=true")
+		r := startDeadLetters(t, "other", "errors.deadletterqueue.auto.create.topics.enable=true", "gregor.http.listener=127.0.0.1:0")
 		r.acknowledge(r.next(), reject)
 		r.awaitLetterError("the topic other does not exist")
 		rig.Must(t, r.b.Create("other", 1, 1))

@@ -145,7 +145,7 @@ var queueMoves = map[string]queueMove{
 		q.run("backup --execute", 0, ``)
 		good := later()
 		q.run("share delete workers", 0, ``)
-		q.run("share create workers jobs", 0, ``)
+		q.run("share create workers jobs --from latest", 0, ``)
 		q.produce("z")
 		q.run("backup --execute", 0, ``)
 		q.run("restore jobs --replace --execute --until "+good, 0, `restored`)

@@ -74,7 +74,7 @@ func TestQueueIsCreatedWatchedAndRedriven(t *testing.T) {
 	queue.click("Delete").has("has 1 member, so it cannot be deleted").lacks("Equivalent command")
 
 	// Without members only the coordinator has a start offset, which may be that of a finished record.
-	form.submit("queue", "stopped", "topics", "mails", "from", "earliest").confirm()
+	form.submit("queue", "stopped", "topics", "mails", "from", "earliest", "retry-delay", "0s").confirm()
 	kafkaDispatch := kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
 		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "stopped",
 		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "gregor.share.order", Op: kmsg.IncrementalAlterConfigOpDelete}}}}}
