@@ -115,7 +115,7 @@ func (s Support) Shortfall() string {
 	case s.LacksLetters:
 		return "Apache Kafka has no retry delay, and no dead letters below share.version 2, so a failing job is dropped at once"
 	case s.LacksOptions:
-		return "Apache Kafka has no retry delay, so a failing job becomes a dead letter at once"
+		return "Apache Kafka has no retry delay, so a failing job uses up its deliveries at once"
 	}
 	return ""
 }
