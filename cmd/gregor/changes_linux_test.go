@@ -100,7 +100,7 @@ func newChangeSite(t *testing.T, dir string) changeSite {
 		"controller.quorum.auto.join.enable": "false", "auto.leader.rebalance.enable": "false",
 	}}), map[string]string{"DIR": dir}, rig.Start(t, rig.Options{Topics: []rig.Topic{{Name: "copied", Partitions: 1}}})}
 	s.Must(os.WriteFile(filepath.Join(dir, "s.avsc"), []byte(orderSchema), 0o600))
-	s.Must(os.WriteFile(filepath.Join(dir, "cluster.yaml"), []byte("topics: [{name: applied}]\nqueues: [{name: applied, topics: [jobs]}]"), 0o600))
+	s.Must(os.WriteFile(filepath.Join(dir, "cluster.yaml"), []byte("topics: [{name: applied}]\nqueues: [{name: applied, topics: [jobs], from: latest}]"), 0o600))
 	s.CreateTopic("jobs", nil, []int32{1})
 	s.CreateTopic("uneven", nil, slices.Repeat([][]int32{{1}}, 12)...)
 	s.Must(s.Client.ProduceSync(s.Ctx, &kgo.Record{Topic: "jobs"}, &kgo.Record{Topic: "jobs"}).FirstErr())

@@ -72,7 +72,7 @@ var changes = []change{
 	{acts, "schema register s $DIR/s.avsc"},
 	{asks, "schema compatibility s --set FULL"},
 	{asks, "schema delete s"},
-	{acts, "share create idle jobs --max-age 7d"},
+	{acts, "share create idle jobs --from latest --max-age 7d"},
 	{asks, "share reset idle --to earliest"},
 	{asks, "share delete idle"},
 	{acts, "share retry workers jobs 0 0"},

@@ -88,7 +88,7 @@ func TestGroupIsResetAndDeleted(t *testing.T) {
 		t.Fatal(err)
 	}
 	p.run("group reset active t --to latest").want(1, `^$`, `it has members`)
-	p.run("share create queue t").want(0, ``, ``)
+	p.run("share create queue t --from latest").want(0, ``, ``)
 	p.run("group delete active absent g queue -o json").want(1, `^\{"group":"g","result":"deleted"\}\n$`, `(?s)^Cluster .*absent: there is no such.*queue: it is a share group.*active: it has members`)
 	p.proxy.Inject(faultproxy.Fault{Key: kmsg.DescribeShareGroupOffsets, Partitions: []int32{1}, Error: kerr.UnknownServerError})
 	p.run("share describe queue").want(1, `\nt +0 +5 .*\nt +1 +- `, `t-1: UNKNOWN_SERVER_ERROR`)

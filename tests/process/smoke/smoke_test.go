@@ -139,7 +139,7 @@ func TestQueueRedeliversAReleasedJob(t *testing.T) {
 	t.Parallel()
 	nodes := node.Cluster{rig.StartNode(t, nil)}
 	producer := createTopic(t, nodes)
-	rig.Launch(t, "share", "create", "workers", topic, "-b", nodes[0].Addr()).AwaitExit(0)
+	rig.Launch(t, "share", "create", "workers", topic, "--retry-delay", "100ms", "-b", nodes[0].Addr()).AwaitExit(0)
 	produce(t, producer, "first")
 	worker := connect(t, nodes, kgo.ConsumeTopics(topic), kgo.ShareGroup("workers"))
 	for i, result := range []kgo.AckStatus{kgo.AckRelease, kgo.AckAccept} {
