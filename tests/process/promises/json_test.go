@@ -83,7 +83,7 @@ var jsonCommands = []struct {
 	{"quota unset", "--user json", quota.Quota{}},
 	{"top", "", top.Row{}},
 	{"quorum", "", quorum.Replica{}},
-	{"share create", "created segments", share.Created{}},
+	{"share create", "created segments --from latest", share.Created{}},
 	{"share reset", "created --to earliest", share.Reset{}},
 	{"share redrive", "created --dead-letter-topic segments --dry-run", share.Redriven{}},
 	{"share delete", "created", share.Deleted{}},

@@ -446,10 +446,7 @@ func (c *checker) equalReplicas() {
 				fail("broker %d, %v: %v", n.id, tp, err)
 			}
 			id := partitionID{c.s.controller.latest().Topics.ByName(tp.Topic).ID, tp.Partition}
-			from := max(log.StartOffset(), h.start)
-			if history := log.EpochHistory(); len(history) > 0 { // deleted records may have returned without their epochs
-				from = max(from, min(history[0].Start, h.deletable))
-			}
+			from := max(log.StartOffset(), h.start, h.deletable) // the log start may have gone back after a deletion
 			got = append(c.remoteBatches(n, id, log.EpochHistory(), from, log.LocalStartOffset()), got...)
 			got = slices.DeleteFunc(got, batchRef.replacesDeleted)
 			if log.EndOffset() < h.end() || !slices.Equal(got, h.committed[len(h.committed)-len(got):]) {
