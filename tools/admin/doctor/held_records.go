@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/tools/human"
 )
@@ -61,7 +62,9 @@ func explainHeld(h extensions.HeldRecords) (where, problem, advice string) {
 	case extensions.HoldsLetters:
 		return "topic " + h.Topic,
 			fmt.Sprintf("it keeps %s of dead letters on all replicas, which the default retention would delete", size),
-			fmt.Sprintf("Redrive the letters that you need, and then run 'gregor topic empty %s', or %s", topic, limit)
+			fmt.Sprintf("Redrive the letters that you need, and then run 'gregor topic empty %[1]s', or %[2]s. "+
+				"If it is no longer a dead-letter topic, run 'gregor config unset topic %[1]s %[3]s'",
+				topic, limit, prop.ErrorsDeadletterqueueGroupEnable.Name())
 	}
 	return "retention",
 		fmt.Sprintf("%s of old records are kept, because a coordinator has not reported which jobs are unfinished", size),
