@@ -39,7 +39,7 @@ func newCursor(p *partition, base ids.Offset, suffix string, width int, last boo
 	for i := 0; i < len(c.b); i += width {
 		if zero(c.b[i : i+width]) {
 			if !zero(c.b[i:]) {
-				c.fault(i, false, "an entry of zeros, and others behind it")
+				c.fault(i, true, "an entry of zeros, and others behind it")
 			}
 			c.b, c.padded = c.b[:i], true
 			break

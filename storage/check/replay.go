@@ -25,6 +25,8 @@ type replay struct {
 	exact bool
 	lost  bool // a batch could not be read, so nothing more is compared
 	snaps []ids.Offset
+	// hasRecords has the producers whose open transactions have batches that are not deleted.
+	hasRecords map[int64]bool
 
 	txnName string
 	txns    []segment.AbortedTxn // entries of the segment's transaction index; their markers were not read yet
@@ -32,7 +34,7 @@ type replay struct {
 }
 
 func newReplay(p *partition) *replay {
-	r := &replay{partition: p, snaps: p.snapshots}
+	r := &replay{partition: p, snaps: p.snapshots, hasRecords: map[int64]bool{}}
 	if p.raft || len(p.bases) == 0 {
 		r.lost = true
 		return r
@@ -123,6 +125,11 @@ func (r *replay) batch(h *segment.Header, v batch.View, pos int64) {
 	if b.Marker && !b.EmptyMarker && b.Abort {
 		r.aborted(h, pos, done, ended)
 	}
+	if b.Marker {
+		delete(r.hasRecords, h.ProducerID)
+	} else if b.Transactional && h.Last >= r.facts.start {
+		r.hasRecords[h.ProducerID] = true
+	}
 }
 
 // producerBatch describes a batch for the producer state.
@@ -156,7 +163,7 @@ func producerBatch(h *segment.Header, v batch.View) producers.Batch {
 func (r *replay) aborted(h *segment.Header, pos int64, done producers.CompletedTxn, ended bool) {
 	strict := r.exact && !r.holes
 	if len(r.txns) == 0 || r.txns[0].Last != h.Base || r.txns[0].ProducerID != h.ProducerID {
-		if ended && r.exact && h.Base >= r.facts.start { // deleted records need no entry
+		if ended && r.exact && r.hasRecords[h.ProducerID] { // deleted records need no entry
 			report := r.repairable
 			if r.flushed(h.Base) {
 				report = r.find

@@ -60,7 +60,7 @@ func (c *checker) polled(id partitionID, consumer int32, b batchRef) {
 
 // stored records the committed batches of a replica at the end of the run.
 func (c *checker) stored(id partitionID, n *node, log *partlog.Log, committed []batchRef) {
-	start := max(log.StartOffset(), min(c.history(id).start, log.LocalStartOffset())) // a leader deletes remote segments for all replicas
+	start := max(log.StartOffset(), min(c.history(id).remoteStart(), log.LocalStartOffset())) // a leader deletes remote segments for all replicas
 	l := clienthistory.Log{Replica: int32(n.id), Start: int64(start), End: int64(c.history(id).end())}
 	for _, b := range committed {
 		if !b.ends {

@@ -111,8 +111,12 @@ func (c *checker) returned(n *node, id partitionID, start ids.Offset) {
 		fail("broker %d leads %s-%d with a log that starts at %d; records before %d were deleted", n.id, c.s.controller.topic(id.topic), id.index, start, h.deleted)
 	}
 	c.s.log("deleted records of %s-%d return: the log starts at %d, not at %d", c.s.controller.topic(id.topic), id.index, start, h.deleted)
+	h.returnedEnd = max(h.returnedEnd, h.deleted)
 	h.deleted, h.start = start, start
 	for i := range c.clientView(id).Deletions {
 		c.clientView(id).Deletions[i].Outcome = clienthistory.Unknown
 	}
 }
+
+// remoteStart returns the offset from which remote storage must be complete. Deleted records return only from the disks.
+func (h *history) remoteStart() ids.Offset { return max(h.start, h.returnedEnd) }

@@ -49,10 +49,11 @@ type partitionID struct {
 
 // history contains what the checker knows about a partition. It remains when brokers crash.
 type history struct {
-	committed []batchRef            // in the order of their offsets
-	open      map[int64]transaction // by producer id; the transactions without a committed marker
-	deletable ids.Offset            // clients have asked to delete the records before this offset, and no others
-	deleted   ids.Offset            // DeleteRecords has confirmed that all records before this offset are deleted
+	committed   []batchRef            // in the order of their offsets
+	open        map[int64]transaction // by producer id; the transactions without a committed marker
+	deletable   ids.Offset            // clients have asked to delete the records before this offset, and no others
+	returnedEnd ids.Offset            // deleted records before this offset have returned
+	deleted     ids.Offset            // DeleteRecords has confirmed that all records before this offset are deleted
 	// start is the highest log start offset of a leader. Followers compare their logs with the leader's log only from
 	// there on. So earlier records, which were deleted, may differ in the file of a follower.
 	start ids.Offset
@@ -446,8 +447,7 @@ func (c *checker) equalReplicas() {
 				fail("broker %d, %v: %v", n.id, tp, err)
 			}
 			id := partitionID{c.s.controller.latest().Topics.ByName(tp.Topic).ID, tp.Partition}
-			from := max(log.StartOffset(), h.start, h.deletable) // the log start may have gone back after a deletion
-			got = append(c.remoteBatches(n, id, log.EpochHistory(), from, log.LocalStartOffset()), got...)
+			got = append(c.remoteBatches(n, id, log.EpochHistory(), max(log.StartOffset(), h.remoteStart()), log.LocalStartOffset()), got...)
 			got = slices.DeleteFunc(got, batchRef.replacesDeleted)
 			if log.EndOffset() < h.end() || !slices.Equal(got, h.committed[len(h.committed)-len(got):]) {
 				fail("broker %d is in the isr of %v and lacks committed batches: its log ends at %d of %d", n.id, tp, log.EndOffset(), h.end())
