@@ -50,6 +50,7 @@ type Cleaner struct {
 	// abandoned has the logs of busy that have failed for another reason.
 	abandoned []candidate
 	status    Status
+	waiting   []candidate // of the last search, the most urgent last
 	deadlines map[ids.TopicPartition]tombstoneDeadline
 }
 
@@ -171,7 +172,7 @@ func (c *Cleaner) cleanRecovered(cand candidate, now int64, share *throttle.Duty
 func (c *Cleaner) take(now int64) (candidate, bool) {
 	c.releaseRepaired(now)
 	for {
-		if best, ok := c.dirtiest(now); !ok || c.markBusy(best) {
+		if best, ok := c.next(now); !ok || c.markBusy(best) {
 			if ok { // another goroutine may have cleaned the log since it was chosen
 				best.first = c.firstDirty(best.tp, best.log, best.dir)
 			}
@@ -218,76 +219,6 @@ func (c *Cleaner) releaseRepaired(now int64) {
 	})
 }
 
-// dirtiest returns the log that needs compaction most, among those that are not busy.
-func (c *Cleaner) dirtiest(now int64) (best candidate, ok bool) {
-	search, withDeadline := Search{At: now}, map[ids.TopicPartition]bool{}
-	c.Set.Each(func(tp ids.TopicPartition, log *partlog.Log, dir *logdir.Dir) {
-		cfg := log.Config()
-		if cfg.HasCompactionDeadline() {
-			withDeadline[tp] = true
-		}
-		if !cfg.Compact || c.isBusy(tp, log) || dir.Err() != nil || dir.Stalled() {
-			return
-		}
-		cand := candidate{tp: tp, log: log, dir: dir}
-		c.examine(&cand, now, &search)
-		if cand.work > best.work || cand.work == best.work && cand.ratio > best.ratio {
-			best = cand
-		}
-	})
-	c.forgetDeadlines(withDeadline)
-	c.recordSearch(search)
-	return best, best.work != noWork
-}
-
-// examine rolls a log if that is due, and sets what it needs.
-func (c *Cleaner) examine(cand *candidate, now int64, search *Search) {
-	tp, log, cfg := cand.tp, cand.log, cand.log.Config()
-	stable, known := c.Stable(tp)
-	if !known {
-		return
-	}
-	// A log reports the failure of its disk by itself, and the next search repeats a roll that has failed.
-	if overdueMs, _ := log.RollIfOld(now); cfg.HasCompactionDeadline() {
-		search.DelayMs = max(search.DelayMs, overdueMs)
-	}
-	if log.Segments() < 2 {
-		return
-	}
-	cand.first = c.firstDirty(tp, log, cand.dir)
-	if cfg.HasCompactionDeadline() && cand.first > log.StartOffset() {
-		cand.work = c.tombstoneWork(tp, log, now)
-	}
-	if log.ActiveBase() <= cand.first && cand.work == noWork {
-		return // the usual case: nothing to compact
-	}
-	sealed, err := log.Sealed()
-	o := Options{FirstDirty: cand.first, Stable: stable, Now: now, Uncertainty: now - c.Set.ExpiryTime(now)}
-	if err != nil || !mayCleanUpTo(sealed, o, cfg) {
-		cand.work = noWork
-		return
-	}
-	ratio, age := DirtyRatio(sealed, o, cfg)
-	overdue := ratio > 0 && age > cfg.MaxCompactionLagMs
-	search.DirtyRatio = max(search.DirtyRatio, ratio)
-	if overdue {
-		search.DelayMs = max(search.DelayMs, age-cfg.MaxCompactionLagMs)
-	}
-	if ratio > 0 && (ratio > cfg.MinCleanableRatio || overdue) {
-		cand.work, cand.ratio = compactRecords, ratio
-	}
-}
-
-// mayCleanUpTo reports whether a cleaning may rewrite all segments before o.FirstDirty.
-func mayCleanUpTo(sealed partlog.Sealed, o Options, cfg *partlog.Config) bool {
-	segs := cleanable(sealed, o, cfg)
-	return len(segs) > 0 && segs[len(segs)-1].Next >= o.FirstDirty
-}
-
-func (c *Cleaner) isReplicaBehind(tp ids.TopicPartition) bool {
-	return c.ReplicaBehind != nil && c.ReplicaBehind(tp)
-}
-
 // firstDirty returns the offset in the cleaner checkpoint. If the log no longer contains this offset,
 // firstDirty returns the start of the log.
 func (c *Cleaner) firstDirty(tp ids.TopicPartition, log *partlog.Log, dir *logdir.Dir) ids.Offset {
@@ -308,7 +239,7 @@ func (c *Cleaner) clean(cand candidate, now int64, share *throttle.DutyCycle) er
 	began := time.Now()
 	o := Options{FirstDirty: cand.first, Stable: stable, Now: now, Uncertainty: now - c.Set.ExpiryTime(now),
 		CodecSlots:    c.Set.Slots(),
-		KeepDeletions: behind, HasExpiredTombstones: cand.work == removeTombstones, Stopped: c.Stopped,
+		KeepDeletions: behind, OnlyTombstones: cand.work == removeTombstones, Stopped: c.Stopped,
 		MaxKeys: limits.MaxKeys, Slots: limits.MaxSlots, Buffer: limits.Buffer, Throttle: c.Throttle, Share: share}
 	var st Stats
 	var err error

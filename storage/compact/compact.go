@@ -61,10 +61,11 @@ type Options struct {
 	Uncertainty int64
 	// KeepDeletions keeps all tombstones and transaction markers, and does not start their delete.retention.ms.
 	KeepDeletions bool
-	// HasExpiredTombstones lets the cleaning rewrite a log without dirty segments.
-	HasExpiredTombstones bool
-	MaxKeys              int // limit of keys in the map, 0 for none
-	Slots                int // limit of slots in the map, of SlotBytes each
+	// OnlyTombstones rewrites the log before FirstDirty. The dirty records wait, because their tombstones would cause the next
+	// such cleaning, whatever min.cleanable.dirty.ratio says.
+	OnlyTombstones bool
+	MaxKeys        int // limit of keys in the map, 0 for none
+	Slots          int // limit of slots in the map, of SlotBytes each
 	// Buffer is the size of each read and write, in bytes; 0 means 1 MiB. A larger batch is read whole.
 	Buffer   int
 	Throttle *throttle.Throttle  // may be nil
@@ -158,7 +159,7 @@ func Clean(l *partlog.Log, o Options) (Stats, error) {
 	c := newCleaner(l, o)
 	c.stats.FirstDirty, c.stats.TombstonesDue = o.FirstDirty, unknownDue
 	segs := cleanable(sealed, o, c.cfg)
-	if len(segs) == 0 || segs[len(segs)-1].Next <= o.FirstDirty && !o.HasExpiredTombstones {
+	if len(segs) == 0 || segs[len(segs)-1].Next <= o.FirstDirty && !o.OnlyTombstones {
 		return c.stats, nil
 	}
 	if c.last, err = l.LastProducerBatches(); err != nil {
@@ -239,7 +240,7 @@ var errFull = errors.New("the key map is full")
 // buildMap reads the dirty segments into the key map.
 func (c *cleaner) buildMap(segs []partlog.SealedSegment) error {
 	for _, s := range segs {
-		if s.Next <= c.o.FirstDirty {
+		if s.Next <= c.o.FirstDirty || c.o.OnlyTombstones {
 			continue
 		}
 		err := c.each(s.Base, c.mapBatch)

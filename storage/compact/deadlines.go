@@ -97,6 +97,8 @@ func (c *Cleaner) forgetDeadlines(except map[ids.TopicPartition]bool) {
 // tombstoneWork returns what the tombstones in the cleaned part of a log need now.
 func (c *Cleaner) tombstoneWork(tp ids.TopicPartition, log *partlog.Log, now int64) work {
 	switch due := c.tombstonesDue(tp, log); {
+	case log.Config().DeleteRetentionMs > math.MaxInt64-now: // such tombstones get no horizon
+		return noWork
 	case due == unknownDue:
 		return searchTombstones
 	case due > c.Set.ExpiryTime(now), c.isReplicaBehind(tp):

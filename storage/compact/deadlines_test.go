@@ -3,6 +3,7 @@ package compact
 import (
 	"bytes"
 	"io"
+	"math"
 	"os"
 	"strings"
 	"testing"
@@ -126,5 +127,46 @@ func TestOldTimestampsDoNotRollAtEachSearch(t *testing.T) {
 	}
 	if e.after(1, "name"); e.l.ActiveBase() == base {
 		t.Fatal("the segment was not rolled")
+	}
+}
+
+func TestTombstonesThatNeverExpireCauseNoCleaning(t *testing.T) {
+	e := newErasure(t, func(c *partlog.Config) { c.MaxCompactionLagMs, c.DeleteRetentionMs = hourMs, math.MaxInt64 })
+	e.after(2*hourMs, "name")
+	e.after(30*dayMs, "name")
+}
+
+func TestRemovalOfTombstonesLeavesDirtyRecords(t *testing.T) {
+	e := newErasure(t, func(c *partlog.Config) { c.MaxCompactionLagMs = 30 * dayMs })
+	e.must(e.l.Roll())
+	e.after(0, "name")
+	_, dir, _ := e.set.Partition(e.l.TP())
+	cleaned := dir.CleanerOffset(e.l.TP())
+	e.fill(1)
+	e.must(e.l.Roll())
+	if e.after(dayMs, ""); dir.CleanerOffset(e.l.TP()) != cleaned {
+		t.Fatal("records below min.cleanable.dirty.ratio were compacted")
+	}
+}
+
+func TestOneSearchServesManyLogs(t *testing.T) {
+	const logs = 40
+	w := newDefaultTrial(t, func(c *partlog.Config) { c.Compact, c.MaxCompactionLagMs = true, hourMs })
+	for p := range int32(logs) {
+		var err error
+		w.l, _, err = w.set.OpenPartition(ids.TopicPartition{Topic: "many", Partition: p}, ids.TopicID{2}, nil, w.l.Config())
+		w.must(err)
+		w.fill(1)
+	}
+	examined, cleanings := 0, 0
+	c := &Cleaner{Set: w.set, Stable: func(ids.TopicPartition) (ids.Offset, bool) {
+		examined++
+		return 1, true
+	}}
+	for w.now += 2 * hourMs; c.CleanOne(w.now, nil); {
+		cleanings++
+	}
+	if cleanings != logs || examined > 6*logs {
+		t.Fatalf("%d cleanings have examined %d logs", cleanings, examined)
 	}
 }

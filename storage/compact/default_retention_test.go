@@ -90,3 +90,13 @@ func TestHeldRecordsYieldOnlyToChosenLimits(t *testing.T) {
 		})
 	}
 }
+
+func TestTrimDoesNotPostponeTheDefaultRetention(t *testing.T) {
+	w := newDefaultTrial(t, func(c *partlog.Config) { c.Preallocate, c.SegmentBytes = true, 1<<20 })
+	w.fill(1)
+	w.now += 6 * dayMs
+	w.must(w.l.Roll())
+	w.now += 2 * dayMs
+	w.retain(math.MaxInt64)
+	w.wantStart(1)
+}

@@ -37,7 +37,7 @@ func (c *Cleaner) Status() Status {
 }
 
 // recordSearch completes a search with the logs that it has skipped because they have failed.
-func (c *Cleaner) recordSearch(s Search) {
+func (c *Cleaner) recordSearch(s Search, waiting []candidate) {
 	c.mu.Lock()
 	failed, earlier := slices.Concat(c.damaged, c.abandoned), c.status.Uncleanable
 	c.mu.Unlock()
@@ -58,7 +58,7 @@ func (c *Cleaner) recordSearch(s Search) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.status.Search = s
+	c.status.Search, c.waiting = s, waiting
 }
 
 // dirtyBytes returns the size of the sealed segments that are not compacted, or that of the log if it cannot list them.

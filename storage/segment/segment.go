@@ -296,7 +296,11 @@ func (s *Segment) Trim() (bool, error) {
 	if err != nil || size == s.size {
 		return false, err
 	}
+	before, statErr := s.dir.FS.Stat(s.Path())
 	err = deletion.Truncate(f, s.size, deletion.NoRecords)
+	if err == nil && statErr == nil {
+		_ = s.dir.FS.SetModTime(s.Path(), before.ModTime) // a later time only postpones the retention
+	}
 	if size < s.size && s.dir.Owner != nil {
 		s.dir.Owner.SegmentShortened(s, size)
 	}
