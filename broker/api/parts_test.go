@@ -16,6 +16,7 @@ import (
 	"github.com/gregorbroker/gregor/groupcoord/claims"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/loglevels"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/sharegroup"
 )
 
@@ -33,7 +34,8 @@ func unusedParts(t testing.TB) Parts {
 		Topics: &forward.TopicCreator{}, InternalTopics: &forward.InternalTopics{}, Schemas: &registry.Store{},
 		Loggers: &loglevels.Levels{}, Groups: struct{ Groups }{}, Transactions: struct{ Transactions }{},
 		Telemetry: telemetry.New(1<<20, func() int64 { return 0 }, nil), ShareStates: struct{ ShareStates }{}, ShareGroups: &sharegroup.Service{},
-		Claims: func(_ claims.Request, done func(claims.Reply)) { done(claims.Reply{}) },
+		QueueStarts: func() extensions.QueueStarts { return nil },
+		Claims:      func(_ claims.Request, done func(claims.Reply)) { done(claims.Reply{}) },
 	}
 }
 

@@ -89,6 +89,7 @@ func (p Parts) missing() (names []string) {
 		{"ShareStates", p.ShareStates},
 		{"ShareGroups", p.ShareGroups},
 		{"Claims", p.Claims},
+		{"QueueStarts", p.QueueStarts},
 	} {
 		if v := reflect.ValueOf(part.value); !v.IsValid() || (v.Kind() == reflect.Pointer || v.Kind() == reflect.Func) && v.IsNil() {
 			names = append(names, part.name)

@@ -3,6 +3,7 @@
 package integration
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -110,8 +111,11 @@ func (c *slowCluster) delayDisk(node int, d time.Duration) {
 }
 
 func (c *slowCluster) stored(topic string) (records int64) {
-	ends, err := c.Admin.ListEndOffsets(c.Ctx, topic)
-	c.Must(err)
+	var ends kadm.ListedOffsets
+	c.Await(func() (err error) { // a new leader refuses the request until its high watermark has caught up
+		ends, err = c.Admin.ListEndOffsets(c.Ctx, topic)
+		return cmp.Or(err, ends.Error())
+	})
 	for _, p := range ends[topic] {
 		records += p.Offset
 	}

@@ -205,7 +205,11 @@ func (r *restorer) finalConfigs(copied *Copied, now time.Time) map[string]string
 func (r *restorer) noteChanges(t *Copied) {
 	key := prop.RetentionMs.Name()
 	if own := cmp.Or(t.keptConfigs[key], t.source.Setting(key)); t.configs[key] == "-1" && own != "-1" && r.Configs[key] == "" {
-		r.note("%s gets unlimited retention, because its own would delete restored records at once. To set it again: gregor config set topic %[1]s %s=%s", t.Topic, key, own)
+		undo := fmt.Sprintf("set topic %s %s=%s", t.Topic, key, own)
+		if saved, _ := r.translate(t); cmp.Or(t.keptConfigs[key], saved[key]) == "" { // a chosen limit would delete unfinished jobs
+			undo = fmt.Sprintf("unset topic %s %s", t.Topic, key)
+		}
+		r.note("%s gets unlimited retention, because its own would delete restored records at once. To set it again: gregor config %s", t.Topic, undo)
 	}
 	if r.Replicas == 0 && t.Replicas < t.source.Replicas {
 		r.note("%s had %d replicas, but the cluster has only %s.", t.Topic, t.source.Replicas, human.Count(len(r.cluster.Brokers), "broker", "brokers"))
