@@ -14,6 +14,8 @@ import (
 const (
 	groupBytes    = 300
 	baselineBytes = 110
+	// TopicBytes is the memory of a baseline whose topic has a name of usual length.
+	TopicBytes = baselineBytes + 30
 )
 
 // Table holds the baselines of one shard's groups. The zero value is empty.

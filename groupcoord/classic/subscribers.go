@@ -51,3 +51,12 @@ func (g *Group) AssignedSince(partitions map[ids.TopicPartition]bool, since int6
 	}
 	return false
 }
+
+// TopicCount returns the number of topics that a joining consumer subscribes to, and 0 for other members.
+func TopicCount(req *kmsg.JoinGroupRequest) int {
+	topics := map[string]struct{}{}
+	if req.ProtocolType == consumerType && len(req.Protocols) > 0 {
+		subscribedTopics(req.Protocols[0].Metadata, topics)
+	}
+	return len(topics)
+}
