@@ -27,7 +27,7 @@ func TestQueueOfShareCreateHonoursThePollSize(t *testing.T) {
 		if n := pollSize(); n != 100 {
 			t.Fatalf("a group with Kafka's dispatch has delivered %d jobs, want the batch of 100", n)
 		}
-		c.share("create workers jobs", "workers: changed")
+		c.share("create workers jobs", "workers: created")
 		c.produce(strings.Repeat("-", 100))
 		if n := pollSize(); n != 10 {
 			t.Fatalf("the queue has delivered %d jobs, want 10", n)

@@ -37,7 +37,7 @@ func startFlow(t *testing.T, brokers int, software string, settings ...string) *
 	}
 	r.CreateTopic("jobs", nil, replicas...)
 	c := newOrderCluster(r)
-	c.share("create workers jobs --from earliest")
+	c.share("create workers jobs --from earliest --retry-delay 0 --dead-letter-topic none")
 	c.ConfigureGroup(c.group, settings...)
 	c.Client = c.client(kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	return &flowWorker{c, c.client(kgo.SoftwareNameAndVersion(software, "1.0"), kgo.ConnIdleTimeout(10*time.Minute)), make([]int32, brokers)}
@@ -209,6 +209,7 @@ func TestQueueSchedulesEverySpelling(t *testing.T) {
 func TestQueueCreationNamesWhatLosesJobs(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
 		c := startOrder(t, rig.Options{})
+		c.ConfigureGroup(c.group, orderSetting, "none") // a queue of an earlier release
 		c.CreateTopic("short", map[string]string{"retention.ms": "60000"}, []int32{1})
 		c.CreateTopic("table", map[string]string{"cleanup.policy": "compact"}, []int32{1})
 		for line, want := range map[string]string{
@@ -218,7 +219,7 @@ func TestQueueCreationNamesWhatLosesJobs(t *testing.T) {
 			"b short --dead-letter-topic dlq.jobs --delay 2m":            "after 1m0s, before they are due",
 			"c short --dead-letter-topic dlq.jobs --scheduled":           "more than 1m0s ahead",
 			"d table --dead-letter-topic dlq.jobs --scheduled":           "table is compacted",
-			"e short --dead-letter-topic dlq.jobs --delay 10s":           "",
+			"e short --dead-letter-topic dlq.jobs --delay 10s":           "deletes unfinished jobs after 1m0s",
 			"f table --order key --block-key --retry-delay 10m":          "",
 		} {
 			out, err := c.CommandAt(1, cli.ShareCommand(), strings.Fields("create "+line)...)

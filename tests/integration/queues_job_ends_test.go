@@ -112,7 +112,7 @@ func TestQueueLettersKeepTheirCauses(t *testing.T) {
 func TestQueueWithoutOptionsStoresOnlyTheCauseOfASkip(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
 		c := startOrder(t, rig.Options{})
-		c.share("create workers jobs --dead-letter-topic dlq.jobs")
+		c.share("create workers jobs --retry-delay 0 --dead-letter-topic dlq.jobs")
 		c.configureTopic("dlq.jobs", "errors.deadletterqueue.group.enable", "false")
 		c.useKafkaDispatch()
 		c.produce("rs")

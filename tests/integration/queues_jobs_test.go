@@ -147,7 +147,7 @@ func TestQueueJobsRespectPermissionsAndAreAudited(t *testing.T) {
 func TestQueueGivesUpOldJobs(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
 		c := startOrder(t, rig.Options{})
-		c.share("create workers jobs --order key --max-age 10s --dead-letter-topic dlq.jobs")
+		c.share("create workers jobs --order key --max-age 10s --retry-delay 0 --dead-letter-topic dlq.jobs")
 		records := orderRecords("abbcd")
 		records[1].Timestamp, records[4].Timestamp = time.Now().Add(-time.Minute), time.Now().Add(-time.Minute)
 		c.Must(c.Client.ProduceSync(c.Ctx, records...).FirstErr())

@@ -102,7 +102,7 @@ func TestQueueDeliversNewJobsWithoutTheStore(t *testing.T) {
 func TestQueueWarnsOfJobsThatNobodySees(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
 		c := startOrder(t, rig.Options{})
-		c.share("create workers jobs --scheduled --max-age 10s")
+		c.share("create workers jobs --scheduled --max-age 10s --dead-letter-topic none")
 		c.produce("a")
 		time.Sleep(11 * time.Second)
 		for range 3 {

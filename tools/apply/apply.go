@@ -106,8 +106,11 @@ func (r *Run) Execute(ctx context.Context, p *plan.Plan) error {
 	for _, step := range steps {
 		err := step(ctx)
 		if err = errors.Join(s.problems.Err(), err); err != nil {
-			return fmt.Errorf("%w\nthe plan is not complete: fix the cause, and run the command again", err)
+			return fmt.Errorf("%w\nthe plan is not complete: fix the cause, and run the command again", errors.Join(s.lateStarts.Err(), err))
 		}
+	}
+	if err := s.lateStarts.Err(); err != nil {
+		return fmt.Errorf("%w\nall changes are made, so the next run does not report this again", err)
 	}
 	return nil
 }

@@ -2,6 +2,7 @@ package apply_test
 
 import (
 	"fmt"
+	"maps"
 	"strings"
 	"testing"
 
@@ -10,7 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tools/admin/share"
 	"github.com/gregorbroker/gregor/tools/cli"
+	"github.com/gregorbroker/gregor/tools/transfer"
 )
 
 // expectOf runs a command as a user, and looks for a text in the output and the error.
@@ -39,6 +42,8 @@ func TestTeamGetsItsDeadLetters(t *testing.T) {
 			t.Fatalf("%s has the letters %v", topic, letters)
 		}
 	}
+	s.command("acl allow User:ci all --transactional-id shop. --prefixed")
+	s.expectOf("ci", cli.ShareCommand(), "redrive shop.a", "1 letter sent")
 }
 
 func TestUnusableLetterTopicChangesNothing(t *testing.T) {
@@ -102,6 +107,87 @@ func TestOnlyNewQueuesGetTheFailureDefaults(t *testing.T) {
 	}
 }
 
+// workFirst makes the group that a worker leaves if it starts before its queue is created.
+func (s site) workFirst(group, topic string, start int64) {
+	s.Must(share.SetStarts(s.Ctx, s.Client, group, []share.Start{{Topic: topic, Start: start}}))
+}
+
+func TestGroupOfWorkersBecomesANewQueue(t *testing.T) {
+	s := start(t, 1)
+	s.command("topic create jobs")
+	s.Must(s.Client.ProduceSync(s.Ctx, &kgo.Record{Topic: "jobs"}, &kgo.Record{Topic: "jobs"}).FirstErr())
+	s.command("share create model jobs --from latest --dead-letter-topic dlq.all")
+	settingsOf := func(name string) map[string]string {
+		return transfer.ReadGroupSettings(s.Ctx, s.Client, []string{name})[name].Own
+	}
+	for i, c := range []struct {
+		start  int64
+		from   string
+		isLate bool
+	}{{2, "earliest", true}, {2, "", true}, {2, "latest", false}, {0, "earliest", false}, {0, "", false}, {0, "latest", false}} {
+		byCommand, byFile := fmt.Sprint("command", i), fmt.Sprint("file", i)
+		line := "create " + byCommand + " jobs --dead-letter-topic dlq.all"
+		file := "queues: [{name: " + byFile + ", topics: jobs, config: {errors.deadletterqueue.topic.name: dlq.all}"
+		if c.from != "" {
+			line += " --from " + c.from
+			file += ", from: " + c.from
+		}
+		file += "}]"
+		s.workFirst(byCommand, "jobs", c.start)
+		s.workFirst(byFile, "jobs", c.start)
+		s.expect("differs", "admin", file, "--check")
+		_, commandErr := rig.CommandWith(t, s.as("admin", "admin"), cli.ShareCommand(), strings.Fields(line)...)
+		_, fileErr := s.apply("admin", file, "--execute")
+		for name, err := range map[string]error{byCommand: commandErr, byFile: fileErr} {
+			namesReset := strings.Contains(fmt.Sprint(err), "'gregor share reset "+name+" jobs --to earliest'")
+			if namesReset != c.isLate || (err != nil) != c.isLate {
+				t.Errorf("%s, %+v: error %v", name, c, err)
+			}
+			if got := settingsOf(name); !maps.Equal(got, settingsOf("model")) || s.startOffsets(name)["jobs"] != c.start {
+				t.Errorf("%s, %+v: settings %v, starts %v", name, c, got, s.startOffsets(name))
+			}
+		}
+		if out := s.command("share " + line); !strings.Contains(out, "unchanged") {
+			t.Errorf("%+v: the second run prints %s", c, out)
+		}
+		s.expect("No changes", "admin", file, "--check")
+	}
+}
+
+func TestRunningWorkerThatHasSkippedJobsIsReported(t *testing.T) {
+	s := start(t, 1)
+	s.command("topic create jobs")
+	s.Must(s.Client.ProduceSync(s.Ctx, &kgo.Record{Topic: "jobs", Value: []byte("old")}).FirstErr())
+	worker := s.NewClient(kgo.ShareGroup("q"), kgo.ConsumeTopics("jobs"))
+	s.Until("the worker has skipped the job", func() bool { return s.startOffsets("q")["jobs"] == 1 })
+	s.expect("No changes", "admin", s.export(), "--check", "--prune=settings", "--scope=*")
+	const file = "topics: [{name: more}]\nqueues: [{name: q, topics: [jobs, more], from: earliest}]"
+	s.expect("'gregor share reset q jobs --to earliest'", "admin", file, "--execute")
+	s.expect("No changes", "admin", file, "--check")
+	s.expectOf("admin", cli.ConfigCommand(), "show group q", "jobs.dlq.q")
+	worker.Close()
+	s.command("share reset q jobs --to earliest")
+	if jobs := s.NewClient(kgo.ShareGroup("q"), kgo.ConsumeTopics("jobs")).PollFetches(s.Ctx).Records(); len(jobs) != 1 {
+		t.Errorf("after the reset, a worker gets %v", jobs)
+	}
+}
+
+func TestChosenRetentionIsNamed(t *testing.T) {
+	s := start(t, 1)
+	s.command("topic create jobs")
+	if out := s.command("share create q jobs"); strings.Contains(out, "retention") {
+		t.Errorf("with the default retention, the command prints\n%s", out)
+	}
+	_, err := s.Admin.AlterBrokerConfigs(s.Ctx, []kadm.AlterConfig{{Name: "log.retention.ms", Value: new("604800000")}})
+	s.Must(err)
+	s.expectOf("admin", cli.ShareCommand(), "create q jobs", "jobs deletes unfinished jobs after 168h")
+	s.expectOf("admin", cli.ShareCommand(), "create q jobs", "jobs.dlq.q deletes dead letters after 168h")
+	s.expectOf("admin", cli.ConfigCommand(), "set topic jobs retention.ms=-1", "<nil>")
+	if out := s.command("share create q jobs"); strings.Contains(out, "unfinished jobs") {
+		t.Errorf("without a limit, the command prints\n%s", out)
+	}
+}
+
 func TestSkippedChecksAreNamed(t *testing.T) {
 	s := start(t, 1)
 	s.command("topic create jobs")
@@ -109,8 +195,11 @@ func TestSkippedChecksAreNamed(t *testing.T) {
 	s.command("acl allow User:ci read alter --topic jobs")
 	s.command("acl allow User:ci describe --group ordered")
 	s.command("acl allow User:ci all --topic own --group own")
+	s.expectOf("ci", cli.TopicCommand(), "add-partitions jobs --to 2", "that this user may not describe has an order")
 	s.command("acl allow User:ci alter --cluster")
-	s.expectOf("ci", cli.TopicCommand(), "add-partitions jobs --to 2", "not checked whether the share group ordered")
+	s.command("share create hidden jobs")
+	s.expectOf("ci", cli.ClusterCommand(), "wait", "not checked whether long jobs run in hidden")
+	s.expectOf("ci", cli.TopicCommand(), "add-partitions jobs --to 3", "not checked whether the share group ordered")
 	s.expectOf("ci", cli.ShareCommand(), "create own jobs --dead-letter-topic own --dry-run", "the limit of jobs is not known")
 	s.expectOf("ci", cli.ShareCommand(), "create own jobs --dead-letter-topic own --scheduled", "not checked whether jobs keeps")
 	s.expectOf("ci", cli.ACLCommand(), "deny user:eve read --topic jobs", "not checked whether user:eve matches")

@@ -42,6 +42,7 @@ type sender struct {
 	file         *spec.File // nil unless errors need their hints
 
 	problems     spec.Problems // the entries that the cluster has rejected
+	lateStarts   spec.Problems // the new queues whose workers may have skipped records; they stop no step
 	againstRules []string      // the topics that break a topic rule
 	wasDenied    bool          // in a dry run
 }
@@ -220,7 +221,7 @@ func (s *sender) startNewTopics(ctx context.Context, q plan.QueueChange) {
 
 func creationOf(q plan.QueueChange) *share.Creation {
 	return &share.Creation{
-		Topics: q.ExistingTopics, FutureTopics: q.NewTopics, Set: maps.Clone(q.Set), Remove: q.Remove,
+		Topics: slices.Concat(q.ExistingTopics, q.StartedTopics), FutureTopics: q.NewTopics, Set: maps.Clone(q.Set), Remove: q.Remove,
 		From: admin.Position{Earliest: q.From == "earliest"}, IsFromDefault: q.From == "",
 	}
 }
@@ -228,12 +229,18 @@ func creationOf(q plan.QueueChange) *share.Creation {
 // changeQueue returns nil after an error.
 func (s *sender) changeQueue(ctx context.Context, q plan.QueueChange, c *share.Creation) *share.Created {
 	c.IsPlanned = true
+	c.KeepsGroup = !q.IsNew
 	out, err := share.Named(c.Run)(ctx, s.Client, q.Name)
 	if noStart, is := errors.AsType[*share.NoStartError](err); is {
 		err = fmt.Errorf(`there are records in %s already: give the queue %s "from: earliest" to get them, or "from: latest" to skip them`,
 			human.Some(noStart.Topics), human.Text(q.Name))
 	}
 	s.record(q.At, err)
+	if c.LateStart != nil && s.DryRun {
+		s.plan.Warnings = append(s.plan.Warnings, q.At.Sprintf("queue %s: %v", human.Text(q.Name), c.LateStart))
+	} else if c.LateStart != nil && !s.validateOnly {
+		s.lateStarts.Add(q.At, "queue %s: %v", human.Text(q.Name), c.LateStart)
+	}
 	if err != nil {
 		return nil
 	}

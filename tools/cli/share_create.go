@@ -2,6 +2,7 @@ package cli
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -23,7 +24,9 @@ import (
 const shareCreateHelp = `Creates a share group that reads the topics, and stores its start offsets at once. The group
 gets every record from there on, however late its first member starts.
 If a topic has records that the group would skip, the command fails unless you give --from.
-For an existing group, it changes only the settings whose flags are given.
+For an existing queue, it changes only the settings whose flags are given. A group that workers
+have created counts as new, and keeps its offsets. If these are after --from, or after the first record,
+the command sets up the queue, and then fails once with the reset that delivers the older records.
 
 A new group retries a failed job after 30 s, 1, 2 and 4 minutes, and then writes it to the topic
 TOPIC.dlq.GROUP, where TOPIC is its first topic in alphabetical order. That name gets the brokers'
@@ -85,6 +88,13 @@ func newShareCreateCommand(o *Options) *cobra.Command {
 				return err
 			}
 			err = Show(cmd, o, forEachName(args[:1], share.Named(c.Run)), printCreatedQueues)
+			if c.LateStart != nil && c.DryRun {
+				c.Warnings = append(c.Warnings, c.LateStart.Error())
+			} else if c.LateStart != nil && err == nil {
+				err = fmt.Errorf("the queue has its settings, but %w", c.LateStart)
+			} else if c.LateStart != nil {
+				err = errors.Join(err, c.LateStart)
+			}
 			for _, warning := range c.Warnings {
 				fmt.Fprintln(cmd.ErrOrStderr(), "gregor: warning:", human.Text(warning))
 			}

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/gregortest"
+	"github.com/gregorbroker/gregor/tools/admin/share"
 	"github.com/gregorbroker/gregor/tools/console"
 )
 
@@ -108,6 +109,17 @@ func TestQueueIsCreatedWatchedAndRedriven(t *testing.T) {
 	if !slices.Equal(sent, []string{"worse secret", "bad secret"}) {
 		t.Errorf("the redrives have sent %q", sent)
 	}
+}
+
+func TestGroupOfWorkersBecomesAQueue(t *testing.T) {
+	t.Parallel()
+	c := startGroupCluster(t, gregortest.ClusterOptions{Topics: []gregortest.Topic{{Name: "mails", Partitions: 1, Configs: keptForever}}})
+	c.write(c.cl, "mails", 0, "skipped", 0)
+	c.must(share.SetStarts(c.ctx, c.cl, "q", []share.Start{{Topic: "mails", Start: 1}}))
+	form := open(t, c.Cluster, "").get("/queues/create")
+	fields := []string{"queue", "q", "topics", "mails", "from", "earliest"}
+	form.submit(fields...).has("The topic mails.dlq.q is created").finish().has("gregor share reset q mails --to earliest")
+	form.submit(fields...).is(http.StatusBadRequest).has("exists")
 }
 
 func TestQueueShowsScheduledJobsWithoutMembers(t *testing.T) {

@@ -7,10 +7,10 @@ import (
 	"strings"
 
 	"github.com/gregorbroker/gregor/internal/fair"
-	"github.com/gregorbroker/gregor/internal/lazyregexp"
 	"github.com/gregorbroker/gregor/protocol/conn/usage"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/tools/admin/quota"
+	"github.com/gregorbroker/gregor/tools/human"
 )
 
 // What the advised quotas leave to an offender, per second. The quota for connections applies on each broker.
@@ -132,15 +132,7 @@ func (s *suspect) problem() string {
 	return text
 }
 
-// shellWord matches the names that a command may contain. Clients choose the names, and operators paste the command.
-var shellWord = lazyregexp.New(`^[\w:][\w@%+=:,./-]*$`)
-
-func shellWordOr(name, placeholder string) string {
-	if shellWord.MatchString(name) {
-		return name
-	}
-	return placeholder
-}
+var shellWordOr = human.ShellWordOr
 
 // byteQuotaAdvice returns the end of a sentence about an application with slow requests. A quota for time would not
 // hold many connections back, because its pauses last at most a second.

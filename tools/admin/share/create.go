@@ -57,8 +57,11 @@ type Creation struct {
 	AddsDefaults bool
 	// IsPlanned means that the caller has chosen these two settings, and prepares the dead-letter topic.
 	IsPlanned bool
+	// KeepsGroup means that a group of workers does not get the defaults of a new queue.
+	KeepsGroup bool
 
-	Warnings []string // run sets them
+	Warnings  []string        // run sets them
+	LateStart *LateStartError // run sets it, and still makes all changes
 
 	support              Support
 	isLetterTopicDefault bool // this run has chosen the name
@@ -81,7 +84,8 @@ func (c *Creation) Run(ctx context.Context, cl *kgo.Client, g *Group) (*Created,
 	if err != nil {
 		return nil, err
 	}
-	isNew := len(present) == 0
+	becomesQueue := !IsQueue(own) && !c.KeepsGroup
+	isNew := len(present) == 0 || becomesQueue
 	c.addDefaults(own, isNew)
 	// A repeated command must not skip the jobs that a worker would get.
 	if g.exists && c.IsFromDefault && StartsAtBeginning(own) {
@@ -92,7 +96,12 @@ func (c *Creation) Run(ctx context.Context, cl *kgo.Client, g *Group) (*Created,
 	if out.Started, err = c.missingStarts(ctx, cl, g, present, leavesToWorkers); err != nil {
 		return nil, err
 	}
-	if err := c.addFailureSettings(ctx, cl, g, own, present); err != nil {
+	if becomesQueue {
+		if err := c.findLateStart(ctx, cl, g, own, present); err != nil {
+			return nil, err
+		}
+	}
+	if err := c.addFailureSettings(ctx, cl, g, own, present, isNew); err != nil {
 		return nil, err
 	}
 	if err := c.addDispatch(ctx, g, own); err != nil {
@@ -117,9 +126,14 @@ func (c *Creation) Run(ctx context.Context, cl *kgo.Client, g *Group) (*Created,
 		if err := c.store(ctx, g, out, differs, isNew || !StartsAtBeginning(own)); err != nil {
 			return nil, err
 		}
+		if becomesQueue && len(present)+len(out.Started) == 0 && len(c.Topics) > 0 {
+			c.checkFasterWorkers(ctx, cl, g, own)
+		}
 	}
-	c.Warnings = append(c.Warnings, c.findWarnings(ctx, cl, out.Settings)...)
-	if !g.exists {
+	if !c.IsPlanned { // gregor apply prints its own warnings
+		c.Warnings = append(c.Warnings, c.findWarnings(ctx, cl, out.Settings)...)
+	}
+	if !g.exists || becomesQueue {
 		out.Result = "created"
 	} else if differs || out.LetterTopicResult != "" || len(out.Started) > 0 {
 		out.Result = "changed"
@@ -146,9 +160,9 @@ func (c *Creation) validate(ctx context.Context, g *Group, settings map[string]s
 
 // addFailureSettings completes and checks the settings for failed jobs.
 func (c *Creation) addFailureSettings(
-	ctx context.Context, cl *kgo.Client, g *Group, own map[string]string, present map[topicPartition]int64,
+	ctx context.Context, cl *kgo.Client, g *Group, own map[string]string, present map[topicPartition]int64, isNew bool,
 ) (err error) {
-	getsDefaults := len(present) == 0 || c.AddsDefaults
+	getsDefaults := isNew || c.AddsDefaults
 	_, setsDelay := c.Set[RetryDelayKey]
 	_, setsTopic := c.Set[LetterTopicKey]
 	if !c.IsPlanned && (getsDefaults || setsDelay || setsTopic) {
@@ -237,7 +251,6 @@ var Defaults = map[string]string{
 }
 
 // addDefaults adds the settings for which a queue needs other defaults than Kafka's.
-// A queue is new until it has offsets, because a worker that waits for its topic already creates the group.
 func (c *Creation) addDefaults(own map[string]string, isNew bool) {
 	unlessSet := func(key string) {
 		isUnset := own[key] == "" || own[key] == StartPending

@@ -36,39 +36,68 @@ func (c *Creation) findWarnings(ctx context.Context, cl *kgo.Client, s queueSett
 	if s.of("isolation") == "" {
 		warnings = append(warnings, "the group also gets the records of aborted transactions; --isolation read_committed leaves them out")
 	}
-	delayMs, _ := strconv.ParseInt(s.of("delay"), 10, 64) // it is 0 if it is not set
-	if delayMs == 0 && !s.isOn("scheduled") {
-		return warnings
-	}
 	for _, name := range c.Topics {
-		entries, err := config.Describe(ctx, cl, topicResource(name), true)
-		if err != nil {
-			warnings = append(warnings, fmt.Sprintf("not checked whether %s keeps its jobs until they are due: %v", name, err))
-		}
-		topic := map[string]string{}
-		for _, e := range entries {
-			// A retention that nobody has chosen keeps the jobs of a group with gregor's dispatch.
-			keepsJobs := e.Key == prop.RetentionMs.Name() && e.Source == kmsg.ConfigSourceDefaultConfig.String()
-			if e.Value != nil && !keepsJobs {
-				topic[e.Key] = *e.Value
-			}
-		}
-		policy := topic[prop.CleanupPolicy.Name()]
-		if strings.Contains(policy, "compact") {
-			warnings = append(warnings, name+" is compacted, so a waiting job is deleted when its key gets a later record")
-		}
-		retentionMs, err := strconv.ParseInt(topic[prop.RetentionMs.Name()], 10, 64)
-		if err != nil || retentionMs < 0 || retentionMs > maxWarnedRetention.Milliseconds() || !strings.Contains(policy, "delete") {
-			continue
-		}
-		retention := time.Duration(retentionMs) * time.Millisecond
-		if delayMs >= retentionMs {
-			warnings = append(warnings, fmt.Sprintf("%s deletes its jobs after %v, before they are due; raise its retention.ms", name, retention))
-		} else if s.isOn("scheduled") {
-			warnings = append(warnings, fmt.Sprintf("%s deletes a job that is scheduled more than %v ahead; raise its retention.ms for such jobs", name, retention))
+		warnings = append(warnings, s.jobWarnings(ctx, cl, name)...)
+	}
+	if name := s[LetterTopicKey]; name != "" {
+		// The command has read these settings before, unless it is a dry run that would create the topic.
+		if l, _ := s.limitsOf(ctx, cl, name); l.retention > 0 {
+			warnings = append(warnings, l.warning(name, "dead letters"))
 		}
 	}
 	return warnings
+}
+
+// jobWarnings returns the ways in which a topic deletes unfinished jobs.
+func (s queueSettings) jobWarnings(ctx context.Context, cl *kgo.Client, name string) (warnings []string) {
+	l, err := s.limitsOf(ctx, cl, name)
+	if err != nil {
+		return []string{fmt.Sprintf("not checked whether %s keeps its jobs until they are finished: %v", name, err)}
+	}
+	delayMs, _ := strconv.ParseInt(s.of("delay"), 10, 64) // it is 0 if it is not set
+	if l.isCompacted && (delayMs > 0 || s.isOn("scheduled")) {
+		warnings = append(warnings, name+" is compacted, so a waiting job is deleted when its key gets a later record")
+	}
+	switch {
+	case l.retention == 0:
+	case delayMs >= l.retention.Milliseconds():
+		warnings = append(warnings, fmt.Sprintf("%s deletes its jobs after %v, before they are due; raise its retention.ms", name, l.retention))
+	case s.isOn("scheduled"):
+		warnings = append(warnings, fmt.Sprintf("%s deletes a job that is scheduled more than %v ahead; raise its retention.ms for such jobs", name, l.retention))
+	default:
+		warnings = append(warnings, l.warning(name, "unfinished jobs"))
+	}
+	return warnings
+}
+
+// topicLimits says how a topic deletes the records that a queue needs.
+type topicLimits struct {
+	isCompacted bool
+	retention   time.Duration // 0 if the topic keeps them at any age
+}
+
+func (s queueSettings) limitsOf(ctx context.Context, cl *kgo.Client, name string) (l topicLimits, _ error) {
+	entries, err := config.Describe(ctx, cl, topicResource(name), true)
+	topic := map[string]string{}
+	for _, e := range entries {
+		// A retention that nobody has chosen keeps the jobs and letters of a group with gregor's dispatch.
+		keepsJobs := e.Key == prop.RetentionMs.Name() && e.Source == kmsg.ConfigSourceDefaultConfig.String() && s.of("order") != ""
+		if e.Value != nil && !keepsJobs {
+			topic[e.Key] = *e.Value
+		}
+	}
+	policy := topic[prop.CleanupPolicy.Name()]
+	l.isCompacted = strings.Contains(policy, "compact")
+	ms, notSet := strconv.ParseInt(topic[prop.RetentionMs.Name()], 10, 64)
+	if notSet == nil && ms >= 0 && ms <= maxWarnedRetention.Milliseconds() && strings.Contains(policy, "delete") {
+		l.retention = time.Duration(max(ms, 1)) * time.Millisecond
+	}
+	return l, err
+}
+
+func (l topicLimits) warning(topic, records string) string {
+	return fmt.Sprintf("%s deletes %s after %v, because of its retention.ms or the brokers' log.retention.*; "+
+		"'gregor config set topic %[1]s retention.ms=-1' keeps all its records", topic, records, l.retention)
 }
 
 // maxWarnedRetention is a retention that stands for no limit.

@@ -18,6 +18,7 @@ func WithFailureDefaults(f *spec.File, s *State, o Options) *spec.File {
 	out := *f
 	out.Queues = slices.Clone(f.Queues)
 	for i, q := range out.Queues {
+		out.Queues[i].TakesOver = takesOver(q, s.Queues[q.Name])
 		out.Queues[i].Config = failureSettings(q, s.Queues[q.Name], s.Support, o.prunes(Settings, q.Name))
 	}
 	return &out
@@ -29,11 +30,19 @@ func QueueThatNeedsSupport(f *spec.File, s *State, o Options) string {
 	for _, q := range f.Queues {
 		present, name := s.Queues[q.Name], q.Config[letterTopicKey]
 		isRenamed := name != "" && name != share.NoLetterTopic && name != present.Own[letterTopicKey]
-		if len(present.Topics) == 0 || isRenamed || o.prunes(Settings, q.Name) {
+		if len(present.Topics) == 0 || takesOver(q, present) || isRenamed || o.prunes(Settings, q.Name) {
 			return q.Name
 		}
 	}
 	return ""
+}
+
+// takesOver reports whether an entry makes a queue of a group that workers have created. An entry in the form that
+// Export gives such a group leaves it as it is: it has no start and no retry delay, and repeats the dead-letter topic.
+func takesOver(q spec.Queue, present Queue) bool {
+	isExported := q.From == "" && q.Config[share.RetryDelayKey] == share.Declined[share.RetryDelayKey] &&
+		q.Config[letterTopicKey] == cmp.Or(present.Own[letterTopicKey], share.NoLetterTopic)
+	return len(present.Topics) > 0 && !share.IsQueue(present.Own) && !isExported
 }
 
 // failureSettings gives the defaults to a new queue. An existing queue returns to them only if a setting is pruned.
@@ -43,7 +52,7 @@ func failureSettings(q spec.Queue, present Queue, support share.Support, prunes 
 	if wanted[letterTopicKey] == share.NoLetterTopic {
 		wanted[letterTopicKey] = share.Declined[letterTopicKey]
 	}
-	isNew := len(present.Topics) == 0
+	isNew := len(present.Topics) == 0 || takesOver(q, present)
 	maxKey := prop.GregorShareRetryBackoffMaxMs.Name()
 	maxDelay := wanted[maxKey]
 	if !prunes {

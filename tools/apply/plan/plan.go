@@ -202,8 +202,10 @@ type QueueChange struct {
 	// ExistingTopics and NewTopics are those that the queue must begin to read.
 	// The plan creates the new ones, unless an earlier run has done so.
 	ExistingTopics, NewTopics []string
-	From                      string // for ExistingTopics: earliest, latest or ""
-	IsNew                     bool   // the queue reads no topic yet
+	// StartedTopics are those that the workers of a new queue read already.
+	StartedTopics []string
+	From          string // for ExistingTopics and StartedTopics: earliest, latest or ""
+	IsNew         bool   // the group reads no topic yet, or is no queue yet
 	// FinalReset replaces share.StartOfNewTopics when NewTopics have offsets. It is "" if the queue does not need that.
 	FinalReset string
 }

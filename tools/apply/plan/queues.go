@@ -25,7 +25,7 @@ func (p *planner) planQueues() {
 
 func (p *planner) planQueue(q spec.Queue, isDeclared map[string]bool) {
 	present := p.state.Queues[q.Name]
-	change := QueueChange{From: q.From, IsNew: len(present.Topics) == 0}
+	change := QueueChange{From: q.From, IsNew: len(present.Topics) == 0 || q.TakesOver}
 	// An interrupted run leaves the settings without offsets. It has created the topics after the settings.
 	mayBeInterrupted := change.IsNew && q.From == "" && share.StartsAtBeginning(present.Own)
 	if mayBeInterrupted {
@@ -42,6 +42,8 @@ func (p *planner) planQueue(q spec.Queue, isDeclared map[string]bool) {
 			continue
 		case isUnfinished && exists && !isStarted:
 			change.NewTopics = append(change.NewTopics, topic)
+		case slices.Contains(present.Topics, topic) && q.TakesOver:
+			change.StartedTopics = append(change.StartedTopics, topic)
 		case slices.Contains(present.Topics, topic):
 			continue
 		case !exists && !isDeclared[topic]:
@@ -73,7 +75,7 @@ func (p *planner) planQueue(q spec.Queue, isDeclared map[string]bool) {
 	if len(change.NewTopics) > 0 && (isUnfinished || q.From == "latest" || reset != "earliest") {
 		change.FinalReset = reset
 	}
-	r := resource{kind: queueKind, name: q.Name, at: q.At, present: present.Settings, isNew: change.IsNew}
+	r := resource{kind: queueKind, name: q.Name, at: q.At, present: present.Settings, isNew: len(present.Topics) == 0}
 	change.Edit = p.planSettings(r, wanted)
 	result := map[string]string{}
 	maps.Copy(result, present.Own)
@@ -86,7 +88,7 @@ func (p *planner) planQueue(q spec.Queue, isDeclared map[string]bool) {
 	if present.HasWorkers {
 		p.checkWorkers(q, change, result)
 	}
-	if !change.isEmpty() || len(change.ExistingTopics)+len(change.NewTopics) > 0 {
+	if !change.isEmpty() || len(change.ExistingTopics)+len(change.StartedTopics)+len(change.NewTopics) > 0 {
 		p.Queues = append(p.Queues, change)
 	}
 }

@@ -51,6 +51,8 @@ type Queue struct {
 	Topics []string          `json:"topics,omitempty" yaml:"topics,omitempty"`
 	From   string            `json:"-" yaml:"-"` // earliest, latest or ""
 	Config map[string]string `json:"config,omitempty" yaml:"config,omitempty"`
+	// TakesOver means that workers have created the group, which now becomes a new queue. Package plan sets it.
+	TakesOver bool `json:"-" yaml:"-"`
 }
 
 // User is a SCRAM user. A user without a source for its password must exist already.

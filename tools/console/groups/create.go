@@ -7,7 +7,9 @@ import (
 	"unicode"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregorbroker/gregor/tools/admin/config"
 	"github.com/gregorbroker/gregor/tools/admin/share"
 	"github.com/gregorbroker/gregor/tools/console/web"
 	"github.com/gregorbroker/gregor/tools/human"
@@ -55,7 +57,11 @@ func planCreation(r *web.Request) (web.Plan, error) {
 	}
 	check := func(ctx context.Context, cl *kgo.Client) error { // the command would change the settings of a queue that exists
 		found, err := share.Summarize(ctx, cl, []string{name})
-		if len(found) > 0 {
+		if len(found) == 0 {
+			return err
+		}
+		own, err := config.Get(ctx, cl, config.Resource{Kind: kmsg.ConfigResourceTypeGroupConfig, Name: name}, false)
+		if share.IsQueue(own) {
 			return errors.New("a queue with this name was created after the preview")
 		}
 		return err
