@@ -80,6 +80,9 @@ func (d *DeadLetters) write(w *sharegroup.LetterWrite) sharegroup.LetterResult {
 	}
 	b.source.slots = replica.SlotsOf(source)
 	b.source.copies = strings.EqualFold(own[prop.ErrorsDeadletterqueueCopyRecordEnable.Name()], "true")
+	limit := d.Config().Long(prop.GregorShareDeadLettersTimeoutMs)
+	isLast := w.Last || limit >= 0 && w.WaitedMs >= limit
+	b.needsCopies = b.source.copies && isQueue(own) && !isLast
 	err = d.checkName(topic, source.TP().Topic)
 	giveUp := errors.Is(err, errNoLetterTopic)
 	if err == nil {
@@ -88,10 +91,13 @@ func (d *DeadLetters) write(w *sharegroup.LetterWrite) sharegroup.LetterResult {
 	if err == nil {
 		err = b.sendAll(w.Letters)
 	}
+	if err == nil {
+		err = b.refused.explain(topic, b.maxBytes)
+	}
 	if errors.Is(err, errPeersClosed) {
 		return sharegroup.LetterResult{Err: kerr.NotLeaderForPartition} // the next leader writes the records
 	}
-	if limit := d.Config().Long(prop.GregorShareDeadLettersTimeoutMs); err != nil && (giveUp || w.Last || limit >= 0 && w.WaitedMs >= limit) {
+	if err != nil && (giveUp || isLast) {
 		b.giveUpRest(w.Letters, err)
 		err = nil
 	}

@@ -22,9 +22,12 @@ type letterBatches struct {
 	maxBytes int // of a batch of the dead-letter topic
 	send     func(batch []byte) error
 	takeTurn func() (release func()) // see letterTurns
+	// needsCopies lets a letter wait if only its copy of the record prevents the write. Otherwise it loses the copy, as in Kafka.
+	needsCopies bool
 
-	result sharegroup.LetterResult
-	losses []letterLoss
+	result  sharegroup.LetterResult
+	losses  []letterLoss
+	refused refusedLetters
 }
 
 // letterLoss describes the records that were given up for one reason.
@@ -35,13 +38,13 @@ type letterLoss struct {
 }
 
 // sendAll sends the letters, and stops at the first temporary error of the dead-letter topic. It leaves out records
-// that cannot be read now. The result is nil if all records are finished.
+// that cannot be read now. The result is nil if all records are finished, or b.refused has a letter.
 func (b *letterBatches) sendAll(rest []window.DeadLetter) (unread error) {
 	rest = slices.Clone(rest)
-	for len(rest) > 0 {
+	for len(rest) > 0 && b.refused.count < maxRefusedLetters {
 		release := b.takeTurn()
 		var list []letter
-		for size := 0; len(rest) > 0 && size < letterBatchBytes; {
+		for size := 0; len(rest) > 0 && size < letterBatchBytes && b.refused.count < maxRefusedLetters; {
 			more, err := b.source.read(rest, letterBatchBytes-size, b.maxBytes)
 			if err != nil {
 				unread, rest = err, rest[1:]
@@ -53,6 +56,8 @@ func (b *letterBatches) sendAll(rest []window.DeadLetter) (unread error) {
 				}
 				if size += l.size(); l.noRecord {
 					b.finish(&l)
+				} else if b.needsCopies && errors.Is(l.lost, batch.ErrTooLarge) {
+					b.refused.add(&l, l.lost)
 				} else {
 					list = append(list, l)
 				}
@@ -68,9 +73,9 @@ func (b *letterBatches) sendAll(rest []window.DeadLetter) (unread error) {
 }
 
 // sendSome sends letters as one batch. If the topic refuses the batch, it sends the halves, so that only the letters
-// that cause the refusal are given up.
+// that cause the refusal wait or are given up.
 func (b *letterBatches) sendSome(list []letter) error {
-	if len(list) == 0 {
+	if len(list) == 0 || b.refused.count >= maxRefusedLetters {
 		return nil
 	}
 	err := b.sendBatch(list, batch.None)
@@ -92,12 +97,16 @@ func (b *letterBatches) sendSome(list []letter) error {
 }
 
 // sendRefused handles the only letter of a list that the topic has refused. It compresses the letter like the original
-// record. If that does not help, it gives the record up, and sends only the headers that say where the record is.
-// If the topic refuses those too, the letter waits.
+// record. If that does not help, and the copy is not needed, it sends only the headers that say where the record is.
+// Otherwise the letter waits.
 func (b *letterBatches) sendRefused(one []letter, err error) error {
 	l := &one[0]
 	if l.codec != batch.None && l.packed == nil {
 		err = b.sendBatch(one, l.codec)
+	}
+	if isRefusal(err) && b.needsCopies {
+		b.refused.add(l, err)
+		return nil
 	}
 	if isRefusal(err) {
 		l.lost, l.headers = err, l.origin
@@ -134,6 +143,7 @@ func (b *letterBatches) sendBatch(list []letter, codec batch.Codec) error {
 	case err != nil:
 		return err
 	case len(v) > b.maxBytes:
+		list[0].neededBytes = len(v) // the last attempt has only this letter
 		return errLetterTooLarge
 	}
 	return b.send(v)

@@ -31,6 +31,8 @@ type letter struct {
 	deliveries int16
 	noRecord   bool  // the offset needs no letter: it has a transaction marker, or is a gap of a compacted topic
 	lost       error // why the letter lacks the copy of its record
+	// neededBytes is the max.message.bytes for a letter that was too large, or 0. It is an estimate for a cut record.
+	neededBytes int
 
 	key, value []byte
 	headers    []batch.Header // those of the record, and then origin
@@ -134,6 +136,9 @@ func (s *letterSource) read(wanted []window.DeadLetter, size, maxBytes int) (out
 		case r.Offset == at && s.copies && it.IsCut():
 			if err := l.copyCut(&it, s.now(), maxBytes); err != nil {
 				return nil, fmt.Errorf("copy offset %d of %v: %w", at, s.log.tp(s.key.Partition), err)
+			}
+			if l.lost != nil {
+				l.neededBytes = 2 * max(v.Len(), maxBytes)
 			}
 			return append(out, l), nil
 		case r.Offset == at && s.copies:

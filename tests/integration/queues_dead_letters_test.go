@@ -207,6 +207,39 @@ func TestRefusedDeadLettersHoldNoOthersBack(t *testing.T) {
 	})
 }
 
+// The letters of a queue keep their copies. The second large job is compressed, and larger than a scanner's buffer.
+func TestLargeDeadLettersOfAQueueWait(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		r := startCopies(t)
+		rig.Must(t, r.b.groupConfig("gregor.share.order", "none"))
+		r.createLetterTopic("max.message.bytes", "2000")
+		large := make([]byte, 3000)
+		rand.Read(large)
+		r.sendBatch(batch.Gzip, nil, large, nil, []byte("small"))
+		for r.answerAll(reject) < 2 {
+		}
+		r.awaitLetterCounts(1, 0, 1)
+		const fix = "'gregor config set topic dlq.g max.message.bytes=1048576'"
+		r.awaitLetterError(fix)
+		if text, _ := rig.Command(t, cli.DoctorCommand(), r.b.Address); !strings.Contains(text, fix) {
+			t.Error(text)
+		}
+		r.configure("dlq.g", "max.message.bytes", "1048576")
+		if l := r.letters(2); string(l[0].Value) != "small" || !bytes.Equal(l[1].Value, large) {
+			t.Errorf("the letters have %d and %d bytes", len(l[0].Value), len(l[1].Value))
+		}
+		r.awaitLetterCounts(2, 0, 0)
+
+		r.configure("dlq.g", "max.message.bytes", "2000")
+		r.sendBatch(batch.Gzip, nil, make([]byte, 20<<20))
+		r.answerAll(reject)
+		r.awaitLetterError("the job at offset 2 cannot be copied")
+		rig.Must(t, r.b.groupConfig("errors.deadletterqueue.copy.record.enable", "false"))
+		r.finished(3)
+		r.awaitLetterCounts(3, 0, 0)
+	})
+}
+
 // A member that fails releases the offset of a transaction marker together with the records.
 func TestMarkersAreNoDeadLetters(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {

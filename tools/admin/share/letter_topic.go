@@ -52,7 +52,7 @@ func LetterTopicChoices(maxMessageBytes []string) []map[string]string {
 
 // SmallLetterTopicWarning describes a dead-letter topic that did not get the first of LetterTopicChoices.
 func SmallLetterTopicWarning(name string) string {
-	return "the topic rules limit the settings of " + name + ", so the dead letter of a large job can lose its content"
+	return "the topic rules limit the settings of " + name + ", so the dead letter of a large job may not fit"
 }
 
 // checkLetterTopic returns an error if the queue would get a dead-letter topic to which a broker would not write.
@@ -96,7 +96,7 @@ func (c *Creation) createLetterTopic(ctx context.Context, cl *kgo.Client, name s
 	for _, source := range c.Topics {
 		values, err := config.Get(ctx, cl, topicResource(source), true)
 		if err != nil {
-			c.Warnings = append(c.Warnings, fmt.Sprintf("the dead letter of a job above 1 MiB loses its content, "+
+			c.Warnings = append(c.Warnings, fmt.Sprintf("the dead letter of a job above 1 MiB does not fit, "+
 				"unless you raise max.message.bytes of %s: the limit of %s is not known: %v", name, source, err))
 		}
 		limits = append(limits, values[prop.MaxMessageBytes.Name()])

@@ -87,7 +87,7 @@ func (p *planner) completeLetterTopic(t *spec.Topic, sourceLimits []string) {
 		return n > limit
 	}
 	if unknown == nil && slices.ContainsFunc(sourceLimits, exceedsLimit) {
-		p.warn(t.At.Sprintf(`the dead letter of a large job loses its content: declare the topic %s with "%s: %s"`,
+		p.warn(t.At.Sprintf(`the dead letter of a large job does not fit: declare the topic %s with "%s: %s"`,
 			t.Name, maxBytesKey, needed))
 	}
 }
