@@ -28,7 +28,8 @@ func WithFixes(ctx context.Context, command string, err error) string {
 		{kerr.CoordinatorNotAvailable, "its coordinator is down or does not exist yet; try again, or run 'gregor doctor'"},
 	} {
 		fixed := c.code.Message + ": " + c.text
-		pairs = append(pairs, c.code.Error()+" Authorization failed.", fixed, c.code.Error(), fixed) // CreateTopics adds these words
+		pairs = append(pairs, c.code.Error()+" Authorization failed.", fixed)        // CreateTopics adds these words
+		pairs = append(pairs, c.code.Error()+" ", fixed+". ", c.code.Error(), fixed) // a broker's message may follow
 	}
 	return PlainWords(ctx, withListHints(strings.NewReplacer(pairs...).Replace(err.Error())))
 }

@@ -25,6 +25,8 @@ func TestWithFixes(t *testing.T) {
 			"(a DENY wins, and 'gregor acl who --cluster' shows it); " +
 			"an administrator grants that with 'gregor acl allow User:NAME alter --cluster'"},
 		{"quota list", kerr.TopicAuthorizationFailed, "TOPIC_AUTHORIZATION_FAILED: the user is missing a permission on the topic; 'gregor acl list --topic TOPIC' shows its ACLs"},
+		{"quota list", fmt.Errorf("%w To name it, ask.", kerr.TopicAuthorizationFailed),
+			"TOPIC_AUTHORIZATION_FAILED: the user is missing a permission on the topic; 'gregor acl list --topic TOPIC' shows its ACLs. To name it, ask."},
 		{"consume", errors.Join(fmt.Errorf("t-0: %v", kerr.LeaderNotAvailable), fmt.Errorf("t-1: %w", context.Canceled)),
 			"t-0: LEADER_NOT_AVAILABLE: the partition has no leader; 'gregor doctor' names the brokers to start\nt-1: a node did not answer in time; 'gregor doctor' names it"},
 		{"logdir list", errors.New("broker 3: read tcp [::1]:5->[::1]:9092: i/o timeout"),

@@ -39,7 +39,7 @@ letter for the same job counts as a duplicate only within 100,000 letters. If a 
 leave out older letters without a copy with --since, because their offsets now belong to other records.
 The user needs Describe and DescribeConfigs on the group, Read and Write on its topics, Read on the
 dead-letter topic, Create, Read and Write on DEAD-LETTER-TOPIC.redriven, and Write on the transactional
-id gregor-redrive-GROUP.`,
+id GROUP.gregor-redrive.`,
 		Example: `  gregor share redrive senders --dry-run -b broker:9092
   gregor share redrive senders --since 2h --key ann -n 10
   gregor share redrive senders -o json | jq .sent`,

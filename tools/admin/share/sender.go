@@ -40,7 +40,7 @@ func newSender(ctx context.Context, r *redrive) (*sender, error) {
 		t.maxBytes = min(t.maxBytes, maxBatchBytes)
 		r.targets[name] = t
 	}
-	id := "gregor-redrive-" + r.group
+	id := r.group + ".gregor-redrive" // the ACLs of a prefix that covers the group cover this id too
 	cl, err := r.Open(kgo.TransactionalID(id), kgo.TransactionTimeout(txnTimeout), kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.MaxBufferedRecords(2*maxTxnRecords), kgo.ProducerLinger(0), kgo.MetadataMinAge(100*time.Millisecond),
 		kgo.ProducerBatchMaxBytesFn(func(topic string) int32 { return int32(max(cmp.Or(r.targets[topic].maxBytes, 64<<10), 512)) }))
