@@ -9,7 +9,9 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregorbroker/gregor/tools/admin"
 	"github.com/gregorbroker/gregor/tools/admin/share"
 	"github.com/gregorbroker/gregor/tools/human"
 )
@@ -23,6 +25,10 @@ func warnOfOrderedGroups(cmd *cobra.Command, o *Options, topics []string) {
 	_ = o.Run(func(cl *kgo.Client) error {
 		ctx, cancel := context.WithTimeout(cmd.Context(), 5*time.Second)
 		defer cancel()
+		if allowed, err := admin.ClusterOperations(ctx, cl); err == nil && allowed&(1<<kmsg.ACLOperationDescribe) == 0 {
+			fmt.Fprintln(cmd.ErrOrStderr(), "warning: not checked whether a share group that this user may not describe has an order, "+
+				"which new partitions break; that needs DESCRIBE on the cluster")
+		}
 		ordered, unknown := share.OrderedTopics(ctx, cl)
 		for _, group := range slices.Sorted(maps.Keys(unknown)) {
 			if slices.ContainsFunc(unknown[group], func(topic string) bool { return slices.Contains(topics, topic) }) {
