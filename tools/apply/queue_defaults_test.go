@@ -173,18 +173,25 @@ func TestRunningWorkerThatHasSkippedJobsIsReported(t *testing.T) {
 }
 
 func TestChosenRetentionIsNamed(t *testing.T) {
-	s := start(t, 1)
-	s.command("topic create jobs")
-	if out := s.command("share create q jobs"); strings.Contains(out, "retention") {
-		t.Errorf("with the default retention, the command prints\n%s", out)
-	}
-	_, err := s.Admin.AlterBrokerConfigs(s.Ctx, []kadm.AlterConfig{{Name: "log.retention.ms", Value: new("604800000")}})
-	s.Must(err)
-	s.expectOf("admin", cli.ShareCommand(), "create q jobs", "jobs deletes unfinished jobs after 168h")
-	s.expectOf("admin", cli.ShareCommand(), "create q jobs", "jobs.dlq.q deletes dead letters after 168h")
-	s.expectOf("admin", cli.ConfigCommand(), "set topic jobs retention.ms=-1", "<nil>")
-	if out := s.command("share create q jobs"); strings.Contains(out, "unfinished jobs") {
-		t.Errorf("without a limit, the command prints\n%s", out)
+	users := []rig.User{{Name: "admin", Password: "admin", Super: true}, {Name: "ci", Password: "ci"}}
+	for _, properties := range []map[string]string{nil, {"log.retention.hours": "168"}} {
+		o := rig.Options{Nodes: 1, Users: users, Properties: properties}
+		s := site{rig.Start(t, o, kgo.SASL(rig.Scram512("admin", "admin"))), t.TempDir()}
+		s.command("acl allow User:ci all --topic shop. --group shop. --prefixed")
+		s.command("topic create shop.jobs")
+		for _, user := range []string{"admin", "ci"} {
+			out, err := rig.CommandWith(t, s.as(user, user), cli.ShareCommand(), "create", "shop."+user, "shop.jobs")
+			s.Must(err)
+			for _, warning := range []string{"shop.jobs deletes unfinished jobs after 168h", "deletes dead letters after 168h"} {
+				if strings.Contains(out, warning) != (properties != nil) {
+					t.Errorf("with %v, %s gets\n%s", properties, user, out)
+				}
+			}
+		}
+		s.expectOf("admin", cli.ConfigCommand(), "set topic shop.jobs retention.ms=-1", "<nil>")
+		if out := s.command("share create shop.admin shop.jobs"); strings.Contains(out, "unfinished jobs") {
+			t.Errorf("without a limit, the command prints\n%s", out)
+		}
 	}
 }
 

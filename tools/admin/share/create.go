@@ -131,7 +131,7 @@ func (c *Creation) Run(ctx context.Context, cl *kgo.Client, g *Group) (*Created,
 		}
 	}
 	if !c.IsPlanned { // gregor apply prints its own warnings
-		c.Warnings = append(c.Warnings, c.findWarnings(ctx, cl, out.Settings)...)
+		c.Warnings = append(c.Warnings, c.findWarnings(ctx, cl, g, out.Settings)...)
 	}
 	if !g.exists || becomesQueue {
 		out.Result = "created"

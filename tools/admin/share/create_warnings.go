@@ -4,13 +4,9 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"github.com/gregorbroker/gregor/protocol/configs/prop"
-	"github.com/gregorbroker/gregor/tools/admin/config"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 	"strconv"
 	"strings"
-	"time"
 )
 
 // queueSettings are the settings that are set for a group.
@@ -21,7 +17,7 @@ func (s queueSettings) of(flag string) string { return strings.TrimSpace(s[Setti
 func (s queueSettings) isOn(flag string) bool { return strings.EqualFold(s.of(flag), "true") }
 
 // findWarnings returns the ways in which a queue can lose jobs or get wrong ones, although its settings are valid.
-func (c *Creation) findWarnings(ctx context.Context, cl *kgo.Client, s queueSettings) (warnings []string) {
+func (c *Creation) findWarnings(ctx context.Context, cl *kgo.Client, g *Group, s queueSettings) (warnings []string) {
 	_, hasChosenLetters := s[LetterTopicKey]
 	if shortfall := c.support.Shortfall(); shortfall != "" {
 		warnings = append(warnings, shortfall)
@@ -36,12 +32,13 @@ func (c *Creation) findWarnings(ctx context.Context, cl *kgo.Client, s queueSett
 	if s.of("isolation") == "" {
 		warnings = append(warnings, "the group also gets the records of aborted transactions; --isolation read_committed leaves them out")
 	}
+	isHeld := s.of("order") != "" && !hasChosenRetention(ctx, cl, g)
 	for _, name := range c.Topics {
-		warnings = append(warnings, s.jobWarnings(ctx, cl, name)...)
+		warnings = append(warnings, s.jobWarnings(ctx, cl, name, isHeld)...)
 	}
 	if name := s[LetterTopicKey]; name != "" {
 		// The command has read these settings before, unless it is a dry run that would create the topic.
-		if l, _ := s.limitsOf(ctx, cl, name); l.retention > 0 {
+		if l, _ := limitsOf(ctx, cl, name, isHeld); l.retention > 0 {
 			warnings = append(warnings, l.warning(name, "dead letters"))
 		}
 	}
@@ -49,8 +46,8 @@ func (c *Creation) findWarnings(ctx context.Context, cl *kgo.Client, s queueSett
 }
 
 // jobWarnings returns the ways in which a topic deletes unfinished jobs.
-func (s queueSettings) jobWarnings(ctx context.Context, cl *kgo.Client, name string) (warnings []string) {
-	l, err := s.limitsOf(ctx, cl, name)
+func (s queueSettings) jobWarnings(ctx context.Context, cl *kgo.Client, name string, isHeld bool) (warnings []string) {
+	l, err := limitsOf(ctx, cl, name, isHeld)
 	if err != nil {
 		return []string{fmt.Sprintf("not checked whether %s keeps its jobs until they are finished: %v", name, err)}
 	}
@@ -69,36 +66,3 @@ func (s queueSettings) jobWarnings(ctx context.Context, cl *kgo.Client, name str
 	}
 	return warnings
 }
-
-// topicLimits says how a topic deletes the records that a queue needs.
-type topicLimits struct {
-	isCompacted bool
-	retention   time.Duration // 0 if the topic keeps them at any age
-}
-
-func (s queueSettings) limitsOf(ctx context.Context, cl *kgo.Client, name string) (l topicLimits, _ error) {
-	entries, err := config.Describe(ctx, cl, topicResource(name), true)
-	topic := map[string]string{}
-	for _, e := range entries {
-		// A retention that nobody has chosen keeps the jobs and letters of a group with gregor's dispatch.
-		keepsJobs := e.Key == prop.RetentionMs.Name() && e.Source == kmsg.ConfigSourceDefaultConfig.String() && s.of("order") != ""
-		if e.Value != nil && !keepsJobs {
-			topic[e.Key] = *e.Value
-		}
-	}
-	policy := topic[prop.CleanupPolicy.Name()]
-	l.isCompacted = strings.Contains(policy, "compact")
-	ms, notSet := strconv.ParseInt(topic[prop.RetentionMs.Name()], 10, 64)
-	if notSet == nil && ms >= 0 && ms <= maxWarnedRetention.Milliseconds() && strings.Contains(policy, "delete") {
-		l.retention = time.Duration(max(ms, 1)) * time.Millisecond
-	}
-	return l, err
-}
-
-func (l topicLimits) warning(topic, records string) string {
-	return fmt.Sprintf("%s deletes %s after %v, because of its retention.ms or the brokers' log.retention.*; "+
-		"'gregor config set topic %[1]s retention.ms=-1' keeps all its records", topic, records, l.retention)
-}
-
-// maxWarnedRetention is a retention that stands for no limit.
-const maxWarnedRetention = 100 * 365 * 24 * time.Hour
