@@ -1,6 +1,10 @@
 package groupcoord
 
 import (
+	"cmp"
+	"maps"
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/groupcoord/modern"
@@ -15,6 +19,43 @@ const metadataLagMs = 10_000
 type firstOffsets struct {
 	partitions []ids.TopicPartition
 	answers    []*kmsg.OffsetFetchResponseGroupTopicPartition
+	isAwaited  bool // the request names the partitions, as a consumer does that is about to read them
+}
+
+// addTo adds the new partitions to an answer with all offsets of a group, so that a copy of the group starts where the group
+// would. A group that has never committed gets none, because its partitions stay new only for a while.
+func (n *newPartitions) addTo(answer *kmsg.OffsetFetchResponseGroup, image modern.Image, stable bool) {
+	if len(answer.Topics) == 0 {
+		return
+	}
+	req := kmsg.OffsetFetchRequestGroup{Group: answer.Group}
+	for _, name := range n.Topics(answer.Group) {
+		t, _ := image.Topic(name)
+		if list := n.NewIn(answer.Group, t, committedOffsets{n.sh.offsets, answer.Group}); len(list) > 0 {
+			req.Topics = append(req.Topics, kmsg.OffsetFetchRequestGroupTopic{Topic: name, TopicID: t.ID, Partitions: list})
+		}
+	}
+	if len(req.Topics) == 0 {
+		return
+	}
+	for _, added := range n.sh.offsets.Fetch(&req, true, stable).Topics {
+		answer.Topics = mergeTopic(answer.Topics, added)
+	}
+}
+
+// mergeTopic keeps topics and partitions in order. An added partition replaces the offset of an earlier topic with that name.
+func mergeTopic(topics []kmsg.OffsetFetchResponseGroupTopic, added kmsg.OffsetFetchResponseGroupTopic) []kmsg.OffsetFetchResponseGroupTopic {
+	type partition = kmsg.OffsetFetchResponseGroupTopicPartition
+	i, found := slices.BinarySearchFunc(topics, added.Topic, func(t kmsg.OffsetFetchResponseGroupTopic, name string) int {
+		return cmp.Compare(t.Topic, name)
+	})
+	if !found {
+		return slices.Insert(topics, i, added)
+	}
+	all := slices.Concat(added.Partitions, topics[i].Partitions)
+	slices.SortStableFunc(all, func(a, b partition) int { return cmp.Compare(a.Partition, b.Partition) })
+	topics[i].Partitions = slices.CompactFunc(all, func(a, b partition) bool { return a.Partition == b.Partition })
+	return topics
 }
 
 // findIn returns the partitions of an answer that have no offset and are new to the group.
@@ -35,16 +76,29 @@ func (n *newPartitions) findIn(answer *kmsg.OffsetFetchResponseGroup, image mode
 	return out
 }
 
-// fill sets the offsets to the present starts of the logs, and then calls done. Offset 0 would be out of range after
+// fillFirstOffsets sets the offsets to the present starts of the logs, and then calls done. Offset 0 would be out of range after
 // retention, and the consumer would then jump to the end. The leader epochs remain unknown, because no record was read.
-func (f firstOffsets) fill(s *Service, done func()) {
-	if len(f.partitions) == 0 {
+func (s *Service) fillFirstOffsets(groups []firstOffsets, done func()) {
+	partitions, isAwaited := map[ids.TopicPartition]bool{}, false
+	for _, f := range groups {
+		for _, tp := range f.partitions {
+			partitions[tp] = true
+			isAwaited = isAwaited || f.isAwaited
+		}
+	}
+	if len(partitions) == 0 {
 		done()
 		return
 	}
-	s.logStarts(f.partitions, func(starts map[ids.TopicPartition]ids.Offset) {
-		for i, p := range f.answers {
-			p.Offset = int64(starts[f.partitions[i]]) // 0 if the leader has not answered
+	ask := s.logStarts
+	if isAwaited {
+		ask = s.awaitLogStarts
+	}
+	ask(slices.Collect(maps.Keys(partitions)), func(starts map[ids.TopicPartition]ids.Offset) {
+		for _, f := range groups {
+			for i, p := range f.answers {
+				p.Offset = int64(starts[f.partitions[i]]) // 0 if the leader has not answered
+			}
 		}
 		done()
 	})

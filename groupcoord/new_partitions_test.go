@@ -371,9 +371,39 @@ func TestOffsetsOutrankTheFirstRecord(t *testing.T) {
 			t.Fatal(err)
 		}
 		s.want("t", -1, 50, 0, 0)
-		if all := ask(s.h.svc.OffsetFetch, fetchOf("g", 8, "")).Groups[0].Topics; len(all[0].Partitions) != 2 {
-			t.Fatalf("monitors, mirrors and backups must see only committed offsets: %+v", all)
+		s.wantAll("t-0:-1 t-1:50 t-2:0 t-3:0")
+	})
+}
+
+// wantAll checks the answer to an OffsetFetch for all offsets.
+func (s *subscriber) wantAll(want string) {
+	var got []string
+	for _, t := range ask(s.h.svc.OffsetFetch, fetchOf("g", 8, "")).Groups[0].Topics {
+		for _, p := range t.Partitions {
+			got = append(got, fmt.Sprintf("%s-%d:%d", t.Topic, p.Partition, p.Offset))
 		}
+	}
+	if strings.Join(got, " ") != want {
+		s.t.Fatalf("all offsets are %q, want %q", got, want)
+	}
+}
+
+// Mirrors and backups copy this answer.
+func TestAllOffsetsIncludeNewPartitions(t *testing.T) {
+	withSubscriber(t, []string{classicNames, consumerNames}, func(_ *testing.T, s *subscriber) {
+		s.h.svc.awaitLogStarts = nil // a monitor must not wait for leaders
+		s.h.starts = map[ids.TopicPartition]ids.Offset{{Topic: "t", Partition: 4}: 3}
+		s.h.addPartition("t")
+		s.h.addPartition("t")
+		s.h.createTopic("t1", 1)
+		s.wantAll("")
+		s.commit("t", 5, 7)
+		s.wantAll("t-4:3 t-5:7 t1-0:0")
+		r := ask(s.h.svc.OffsetDelete, &kmsg.OffsetDeleteRequest{Group: "g", Topics: []kmsg.OffsetDeleteRequestTopic{
+			{Topic: "t", Partitions: []kmsg.OffsetDeleteRequestTopicPartition{{Partition: 4}}},
+			{Topic: "t1", Partitions: []kmsg.OffsetDeleteRequestTopicPartition{{Partition: 0}}}}})
+		s.must("delete", r.ErrorCode)
+		s.wantAll("t-5:7")
 	})
 }
 

@@ -15,15 +15,18 @@ func (s *Service) OffsetFetch(req *kmsg.OffsetFetchRequest, reply func(*kmsg.Off
 	if req.Version < 8 {
 		groups = []kmsg.OffsetFetchRequestGroup{oneGroup(req)}
 	}
+	starts := make([]firstOffsets, len(groups))
 	all := newFanIn(len(groups), func(out []kmsg.OffsetFetchResponseGroup) {
-		r := kmsg.NewPtrOffsetFetchResponse()
-		r.Version = req.Version
-		if req.Version >= 8 {
-			r.Groups = out
-		} else {
-			asOneGroup(r, &out[0])
-		}
-		reply(r)
+		s.fillFirstOffsets(starts, func() {
+			r := kmsg.NewPtrOffsetFetchResponse()
+			r.Version = req.Version
+			if req.Version >= 8 {
+				r.Groups = out
+			} else {
+				asOneGroup(r, &out[0])
+			}
+			reply(r)
+		})
 	})
 	named := frame.Repeats[string]{}
 	for i := range groups {
@@ -33,7 +36,10 @@ func (s *Service) OffsetFetch(req *kmsg.OffsetFetchRequest, reply func(*kmsg.Off
 			all.set(i, refused)
 			continue
 		}
-		s.fetchGroup(&groups[i], req, func(g kmsg.OffsetFetchResponseGroup) { all.set(i, g) })
+		s.fetchGroup(&groups[i], req, func(g kmsg.OffsetFetchResponseGroup, first firstOffsets) {
+			starts[i] = first
+			all.set(i, g)
+		})
 	}
 }
 
@@ -68,8 +74,8 @@ func asOneGroup(r *kmsg.OffsetFetchResponse, g *kmsg.OffsetFetchResponseGroup) {
 }
 
 // fetchGroup fetches the offsets of one group. If the group's subscription has just changed, its baselines are stored first.
-func (s *Service) fetchGroup(g *kmsg.OffsetFetchRequestGroup, req *kmsg.OffsetFetchRequest, done func(kmsg.OffsetFetchResponseGroup)) {
-	failed := func(err error) { done(fetchFailed(g, req.Version, fetchCode(err))) }
+func (s *Service) fetchGroup(g *kmsg.OffsetFetchRequestGroup, req *kmsg.OffsetFetchRequest, done func(kmsg.OffsetFetchResponseGroup, firstOffsets)) {
+	failed := func(err error) { done(fetchFailed(g, req.Version, fetchCode(err)), firstOffsets{}) }
 	read := func(sh *shard, now int64) runtime.Outcome {
 		out, starts := sh.fetchOffsets(g, req, now)
 		return runtime.Outcome{Done: func(_ int64, err error) {
@@ -77,7 +83,7 @@ func (s *Service) fetchGroup(g *kmsg.OffsetFetchRequestGroup, req *kmsg.OffsetFe
 				failed(err)
 				return
 			}
-			starts.fill(s, func() { done(out) })
+			done(out, starts)
 		}}
 	}
 	s.do(g.Group, func(sh *shard, now int64) runtime.Outcome {
@@ -116,10 +122,12 @@ func (sh *shard) fetchOffsets(g *kmsg.OffsetFetchRequestGroup, req *kmsg.OffsetF
 		return fetchFailed(g, req.Version, kerr.CoordinatorLoadInProgress.Code), firstOffsets{}
 	}
 	out := sh.offsets.Fetch(known, committed != nil, req.RequireStable)
-	var starts firstOffsets
-	if known.Topics != nil {
-		starts = sh.newPartitions.findIn(&out, image)
-	} else if req.Version >= fetchByTopicID {
+	if known.Topics == nil {
+		sh.newPartitions.addTo(&out, image, req.RequireStable)
+	}
+	starts := sh.newPartitions.findIn(&out, image)
+	starts.isAwaited = known.Topics != nil
+	if known.Topics == nil && req.Version >= fetchByTopicID {
 		out.Topics = sh.s.withIDs(out.Topics)
 	}
 	out.Topics = append(out.Topics, unknown...)

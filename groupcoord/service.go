@@ -65,8 +65,10 @@ type Options struct {
 	LogEnds func(backlogs []deliverystate.Backlog, done func([]LogEnd))
 	// LogStarts is like LogEnds, for the start offsets of partitions. The result lacks those that are not known.
 	LogStarts func(partitions []ids.TopicPartition, done func(map[ids.TopicPartition]ids.Offset))
-	Clock     Clock
-	Logger    *zap.Logger
+	// AwaitLogStarts is like LogStarts, but waits a few seconds for the leaders that do not answer at once.
+	AwaitLogStarts func(partitions []ids.TopicPartition, done func(map[ids.TopicPartition]ids.Offset))
+	Clock          Clock
+	Logger         *zap.Logger
 	// NewUUID returns the random part of new member ids.
 	NewUUID func() string
 	// Tables count the groups and members. They may be nil.
@@ -119,6 +121,7 @@ type Service struct {
 	streamsProtocol  func() bool
 	logEnds          func([]deliverystate.Backlog, func([]LogEnd))
 	logStarts        func([]ids.TopicPartition, func(map[ids.TopicPartition]ids.Offset))
+	awaitLogStarts   func([]ids.TopicPartition, func(map[ids.TopicPartition]ids.Offset))
 	count            counters
 }
 
@@ -134,7 +137,7 @@ func New(o Options) *Service {
 	if s.streamsProtocol = o.Streams.Enabled; s.streamsProtocol == nil {
 		s.streamsProtocol = func() bool { return true }
 	}
-	s.logStarts = o.LogStarts
+	s.logStarts, s.awaitLogStarts = o.LogStarts, o.AwaitLogStarts
 	s.streamsConfig = s.cfg.streamsGroups(o.Streams.Settings)
 	s.count.rebalances = make([]atomic.Uint64, len(kindTable))
 	s.consumerConfig = s.cfg.consumers(o.Settings)

@@ -72,7 +72,7 @@ func newTestCoordinator(change func(*Config)) *testCoordinator {
 	}
 	var mu sync.Mutex
 	last := 0
-	h.svc = New(Options{Config: cfg, Log: h.log, Topics: h.topics, Image: h.image, Share: ShareOptions{States: h.states}, LogEnds: logEndsAt100, LogStarts: h.logStarts, Clock: h.clock, Logger: zap.NewNop(), NewUUID: func() string {
+	h.svc = New(Options{Config: cfg, Log: h.log, Topics: h.topics, Image: h.image, Share: ShareOptions{States: h.states}, LogEnds: logEndsAt100, LogStarts: h.logStarts, AwaitLogStarts: h.logStarts, Clock: h.clock, Logger: zap.NewNop(), NewUUID: func() string {
 		mu.Lock()
 		defer mu.Unlock()
 		last++

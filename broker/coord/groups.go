@@ -15,6 +15,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/gregorbroker/gregor/broker/backlog"
@@ -35,6 +36,8 @@ type Groups struct {
 	*groupcoord.Service
 	peers *peers
 	ends  *logEnds
+	// silentUntil has a time.Time for each ids.NodeID that has let a request of logStarts time out.
+	silentUntil sync.Map
 
 	servesStreams func() bool
 }
@@ -79,6 +82,9 @@ func NewGroups(o GroupOptions) *Groups {
 		},
 		LogStarts: func(list []ids.TopicPartition, done func(map[ids.TopicPartition]ids.Offset)) {
 			go func() { done(g.logStarts(list)) }()
+		},
+		AwaitLogStarts: func(list []ids.TopicPartition, done func(map[ids.TopicPartition]ids.Offset)) {
+			go func() { done(g.awaitLogStarts(list)) }()
 		},
 		Streams: streams,
 		Clock:   runtime.SystemClock{Wall: o.Now, Expiry: o.ExpiryTime},

@@ -47,6 +47,18 @@ func (x *Table) IsNew(group string, t modern.Topic, partition int32) bool {
 	return b != nil && partition >= 0 && partition < t.Partitions && isNew(&b.TopicBaselineValue, t, partition)
 }
 
+// Topics returns the names of the topics for which the group has a baseline, in order.
+func (x *Table) Topics(group string) []string { return slices.Sorted(maps.Keys(x.groups[group])) }
+
+// NewIn returns the new partitions of a topic in which the group has no offset, in order.
+func (x *Table) NewIn(group string, t modern.Topic, offsets Offsets) []int32 {
+	b := x.groups[group][t.Name]
+	if b == nil {
+		return nil
+	}
+	return advance(b.TopicBaselineValue, t, offsets).New
+}
+
 // Has reports whether the group has any baseline.
 func (x *Table) Has(group string) bool { return x.groups[group] != nil }
 
@@ -113,7 +125,7 @@ func (x *Table) Shift(ms int64) {
 
 // DeleteGroup returns the tombstones of a group's records.
 func (x *Table) DeleteGroup(group string) (out []runtime.Record) {
-	for _, topic := range slices.Sorted(maps.Keys(x.groups[group])) {
+	for _, topic := range x.Topics(group) {
 		out = append(out, tombstone(group, topic))
 	}
 	if _, stored := x.oldest[group]; stored {
