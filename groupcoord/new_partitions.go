@@ -71,11 +71,13 @@ func (n *newPartitions) markStale(group string) {
 // loaded finds the groups whose baselines the last coordinator has not stored.
 func (n *newPartitions) loaded(now int64) {
 	n.reviewAt = now + baselineReviewMs
+	ctx := n.sh.context(now)
+	n.TopicsSeen(ctx)
 	for _, id := range n.sh.groupIDs() {
 		if _, g := n.sh.find(id); g.IsEmpty() {
 			continue
 		}
-		if !n.Has(id) || len(n.Missing(n.groupOf(id), n.sh.image())) > 0 {
+		if !n.Has(id) || len(n.Missing(n.groupOf(id), ctx)) > 0 {
 			n.markStale(id)
 		}
 	}
@@ -137,11 +139,11 @@ func (n *newPartitions) expire(now int64) runtime.Outcome {
 }
 
 // missing returns the records of the baselines that a group has yet to store.
-func (n *newPartitions) missing(group string) []runtime.Record {
+func (n *newPartitions) missing(group string, now int64) []runtime.Record {
 	if !n.stale[group] {
 		return nil
 	}
-	return n.Missing(n.groupOf(group), n.sh.image())
+	return n.Missing(n.groupOf(group), n.sh.context(now))
 }
 
 // retry must be called if the records of an update have failed.

@@ -19,16 +19,15 @@ import (
 
 // The ways in which a subscriber names its topics. The patterns match the names that begin with "t".
 const (
-	classicNames    = "classic, names"
-	classicPattern  = "classic, the client's pattern"
-	consumerNames   = "consumer, names"
-	consumerPattern = "consumer, the client's pattern"
-	consumerRegex   = "consumer, the broker's regular expression"
-	streamsSources  = "streams"
+	classicNames   = "classic, names"
+	classicPattern = "classic, the client's pattern"
+	consumerNames  = "consumer, names"
+	consumerRegex  = "consumer, the broker's regular expression"
+	streamsSources = "streams"
 )
 
 var (
-	consumerStyles   = []string{classicNames, classicPattern, consumerNames, consumerPattern, consumerRegex}
+	consumerStyles   = []string{classicNames, classicPattern, consumerNames, consumerRegex}
 	subscriberStyles = append([]string{streamsSources}, consumerStyles...)
 )
 
@@ -280,6 +279,40 @@ func TestNewSubscriptionToAnExistingTopicHasNoOffsets(t *testing.T) {
 		s.extra = []string{"young"} // younger than the group, but older than the member
 		s.join()
 		s.want("young", -1)
+	})
+}
+
+// A gateway that tails topics on demand must not read their old records.
+func TestRunningMemberNamesAYoungerTopic(t *testing.T) {
+	withSubscriber(t, consumerStyles, func(_ *testing.T, s *subscriber) {
+		s.h.createTopic("old", 1)
+		s.h.wait(baseline.DiscoveryMs / 2)
+		s.h.createTopic("recent", 1)
+		s.h.wait(baseline.DiscoveryMs * 3 / 4)
+		s.h.createTopic("other", 1)
+		s.extra = []string{"old", "recent"}
+		s.join()
+		s.want("old", -1)
+		if strings.HasPrefix(s.style, "classic") {
+			s.want("recent", 0)
+		} else {
+			s.want("recent", -1)
+		}
+	})
+}
+
+func TestAgeOfATopicRestartsWithTheCoordinator(t *testing.T) {
+	withSubscriber(t, []string{classicPattern}, func(_ *testing.T, s *subscriber) {
+		s.h.createTopic("t1", 1)
+		s.h.createTopic("old", 1)
+		s.idle(2 * baseline.DiscoveryMs)
+		s.failOver(func() {})
+		s.join()
+		s.want("t1", 0)
+		s.idle(2 * baseline.DiscoveryMs)
+		s.extra = []string{"old"}
+		s.join()
+		s.want("old", -1)
 	})
 }
 

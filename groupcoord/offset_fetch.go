@@ -89,7 +89,7 @@ func (s *Service) fetchGroup(g *kmsg.OffsetFetchRequestGroup, req *kmsg.OffsetFe
 	s.do(g.Group, func(sh *shard, now int64) runtime.Outcome {
 		var records []runtime.Record
 		if g.Topics != nil {
-			records = sh.newPartitions.missing(g.Group)
+			records = sh.newPartitions.missing(g.Group, now)
 		}
 		if len(records) == 0 {
 			return read(sh, now)

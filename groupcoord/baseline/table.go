@@ -22,6 +22,8 @@ type Table struct {
 	// oldest replaces Member.JoinedAt after a load, because the records of members lack it.
 	oldest map[string]ids.Offset
 	bytes  int
+
+	sightings []sighting // the oldest first; not stored
 }
 
 // baseline is the baseline of one group and topic name.
@@ -112,8 +114,11 @@ func (x *Table) ReplayOldestMember(group string, v *records.OldestMemberValue) {
 	x.oldest[group] = v.JoinedAt
 }
 
-// Shift moves the ends of all grace periods, after a change of the wall clock.
+// Shift moves all times, after a change of the wall clock.
 func (x *Table) Shift(ms int64) {
+	for i := range x.sightings {
+		x.sightings[i].at += ms
+	}
 	for _, topics := range x.groups {
 		for _, b := range topics {
 			if b.graceEnd != 0 {

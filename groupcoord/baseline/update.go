@@ -30,8 +30,11 @@ type Group struct {
 
 // Member is one member of a group.
 type Member struct {
-	JoinedAt ids.Offset      // the version of the metadata image at that time; 0 if it is unknown
-	Topics   func() []string // that it subscribes to
+	JoinedAt ids.Offset // the version of the metadata image at that time; 0 if it is unknown
+	// Topics returns the subscribed topics that a pattern may have found.
+	Topics func() []string
+	// IsClassic means that the member sends only names, whether a pattern has found them or the application has chosen them.
+	IsClassic bool
 }
 
 // Offsets are the committed offsets of a group, or the start offsets of a share group.
@@ -44,7 +47,7 @@ type Offsets interface {
 // Update returns the records that make a group's baselines match its subscriptions and offsets. It must be called when the
 // subscriptions have changed, and every few minutes. The records are independent of each other.
 func (x *Table) Update(g Group, ctx modern.DecisionContext) []runtime.Record {
-	out := x.Missing(g, ctx.Image)
+	out := x.Missing(g, ctx)
 	for _, name := range slices.Sorted(maps.Keys(x.groups[g.ID])) {
 		if r, changed := x.groups[g.ID][name].update(g, name, ctx); changed {
 			out = append(out, r)
@@ -81,17 +84,17 @@ func (x *Table) joinedAt(group string, m Member, image modern.Image) ids.Offset 
 }
 
 // Missing returns the part of Update that IsNew depends on: the baselines of the subscribed topics that have none.
-func (x *Table) Missing(g Group, image modern.Image) (out []runtime.Record) {
+func (x *Table) Missing(g Group, ctx modern.DecisionContext) (out []runtime.Record) {
 	var subscribers map[string]ids.Offset
 	for _, name := range g.Topics {
 		if x.groups[g.ID][name] != nil || len(name) > maxTopicName {
 			continue
 		}
-		t, _ := image.Topic(name)
+		t, _ := ctx.Image.Topic(name)
 		v := records.TopicBaselineValue{TopicID: t.ID, Partitions: t.Partitions}
 		if g.Members != nil && t.CreatedAt > x.oldest[g.ID] {
 			if subscribers == nil {
-				subscribers = x.oldestSubscribers(g, image)
+				subscribers = x.oldestSubscribers(g, ctx)
 			}
 			if joinedAt, found := subscribers[name]; found && t.CreatedAt > joinedAt {
 				v = advance(records.TopicBaselineValue{TopicID: t.ID}, t, g.Offsets)
@@ -102,11 +105,15 @@ func (x *Table) Missing(g Group, image modern.Image) (out []runtime.Record) {
 	return out
 }
 
-// oldestSubscribers returns, for each subscribed topic, when its oldest subscriber has joined.
-func (x *Table) oldestSubscribers(g Group, image modern.Image) map[string]ids.Offset {
-	out := map[string]ids.Offset{}
+// oldestSubscribers returns, for each topic that a pattern may have found, when its oldest subscriber has joined. A classic
+// member counts as no older than DiscoveryMs.
+func (x *Table) oldestSubscribers(g Group, ctx modern.DecisionContext) map[string]ids.Offset {
+	out, discovered := map[string]ids.Offset{}, x.discovered(ctx.Now)
 	for m := range g.Members {
-		joinedAt := x.joinedAt(g.ID, m, image)
+		joinedAt := x.joinedAt(g.ID, m, ctx.Image)
+		if m.IsClassic {
+			joinedAt = max(joinedAt, discovered)
+		}
 		for _, name := range m.Topics() {
 			if other, found := out[name]; !found || joinedAt < other {
 				out[name] = joinedAt
