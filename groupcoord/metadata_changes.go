@@ -60,6 +60,7 @@ func (s *Service) SettingsChanged() {
 			for _, k := range sh.modernKinds {
 				k.SettingsChanged(now)
 			}
+			sh.newPartitions.findQueues(sh.context(now))
 			return runtime.Outcome{}
 		}, func(error) {}) // a shard that is loading needs no call: it reads the settings after the load
 	}

@@ -54,6 +54,17 @@ func (n *newPartitions) replayed(key, value records.Record) {
 		n.markStale(k.GroupID)
 	case *records.ShareGroupMetadataKey:
 		n.markStale(k.GroupID)
+	case *records.ShareGroupStatePartitionMetadataKey:
+		n.markStale(k.GroupID)
+	}
+}
+
+// findQueues finds the queues that lack baselines. A group can become a queue at any time, through its settings.
+func (n *newPartitions) findQueues(ctx modern.DecisionContext) {
+	for _, g := range n.sh.share.Queues() {
+		if len(n.Missing(n.groupOf(g.ID), ctx)) > 0 {
+			n.markStale(g.ID)
+		}
 	}
 }
 
@@ -73,6 +84,7 @@ func (n *newPartitions) loaded(now int64) {
 	n.reviewAt = now + baselineReviewMs
 	ctx := n.sh.context(now)
 	n.TopicsSeen(ctx)
+	n.findQueues(ctx)
 	for _, id := range n.sh.groupIDs() {
 		if _, g := n.sh.find(id); g.IsEmpty() {
 			continue
@@ -119,6 +131,9 @@ func (n *newPartitions) expire(now int64) runtime.Outcome {
 		out = append(out, n.Update(g, ctx)...)
 		if reviews {
 			out = append(out, n.UpdateOldestMember(g, ctx.Image)...)
+		}
+		if reviews && g.IsQueue {
+			n.sh.share.Get(id).Wake(now) // nothing reports that a closed topic was opened
 		}
 		if len(out) > before {
 			written = append(written, id)
@@ -167,7 +182,10 @@ func (n *newPartitions) groupOf(id string) baseline.Group {
 	}
 	out.Exists, out.Topics = true, g.SubscribedTopics()
 	if share := n.sh.share.Get(id); share != nil {
-		out.Offsets = shareStartOffsets{share}
+		out.Offsets, out.IsQueue = shareStartOffsets{share}, share.IsQueue()
+		if out.IsQueue {
+			out.Started = share.StartedTopics(n.sh.image())
+		}
 	}
 	if p, ok := g.(patternGroup); ok && !g.IsEmpty() {
 		out.Members = p.Subscribers()

@@ -35,6 +35,7 @@ import (
 	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/groupcoord/modern"
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
+	"github.com/gregorbroker/gregor/groupcoord/sharemembers"
 	"github.com/gregorbroker/gregor/groupcoord/streams"
 	"github.com/gregorbroker/gregor/internal/fair"
 	"github.com/gregorbroker/gregor/protocol/batch"
@@ -81,6 +82,8 @@ type ShareOptions struct {
 	Enabled func() bool
 	// Settings returns the current settings of a share group. If it is nil, the settings in Config apply.
 	Settings func(group string) modern.Settings
+	// Queue says whether a share group is a queue. If it is nil, none is.
+	Queue func(group string) sharemembers.Queue
 	// States is used to send requests to the coordinators that store the states of share groups.
 	States deliverystate.GroupPersister
 	// Transactional reports whether a group accepts records in transactions. If it is nil, no group does.

@@ -25,6 +25,7 @@ import (
 	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/groupcoord/modern"
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
+	"github.com/gregorbroker/gregor/groupcoord/sharemembers"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -73,6 +74,7 @@ func NewGroups(o GroupOptions) *Groups {
 			Partitions:    topics{o.Image}.keptPartitions,
 			Enabled:       func() bool { return o.Image().Features.Level(image.ShareVersionFeature) >= 1 },
 			Settings:      shareGroups{Broker: o.Broker}.coordinatorSettings,
+			Queue:         shareGroups{Broker: o.Broker}.queue,
 			States:        o.States,
 			Transactional: o.transactional,
 			Leaders:       o.Claims,
@@ -101,6 +103,12 @@ func NewGroups(o GroupOptions) *Groups {
 	})
 	replicas.OnHighWatermark(ids.OffsetsTopic, g.Committed)
 	return g
+}
+
+func (g shareGroups) queue(group string) sharemembers.Queue {
+	own := g.own(group)
+	reset := own[prop.ShareAutoOffsetReset.Name()]
+	return sharemembers.Queue{Exists: isQueue(own), SkipsRecords: reset != "" && reset != "earliest"}
 }
 
 // LogEnds asks the leaders of partitions for their log ends, and for the records in the backlogs of share groups.

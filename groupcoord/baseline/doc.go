@@ -24,4 +24,5 @@
 //   - Without any offset, a partition remains new for GraceMs. A consumer that never commits wants only the tail, and must not
 //     read the whole partition again at each start.
 //   - A group without a subscription gets no baseline, so manual assignments start as in Kafka.
+//   - A queue is the exception. It has a baseline for each topic with offsets, and keeps it when the topic is deleted.
 package baseline

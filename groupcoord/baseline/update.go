@@ -26,6 +26,9 @@ type Group struct {
 	// Members is nil if the group has no members, or if they cannot subscribe with patterns.
 	Members iter.Seq[Member]
 	Offsets Offsets
+
+	IsQueue bool
+	Started []string // the topics in which a queue has offsets
 }
 
 // Member is one member of a group.
@@ -83,10 +86,12 @@ func (x *Table) joinedAt(group string, m Member, image modern.Image) ids.Offset 
 	return cmp.Or(m.JoinedAt, x.oldest[group], ids.Offset(image.Version()))
 }
 
-// Missing returns the part of Update that IsNew depends on: the baselines of the subscribed topics that have none.
+// Missing returns the part of Update that IsNew depends on: the baselines that subscribed and started topics lack.
 func (x *Table) Missing(g Group, ctx modern.DecisionContext) (out []runtime.Record) {
 	var subscribers map[string]ids.Offset
-	for _, name := range g.Topics {
+	names := slices.Concat(g.Topics, g.Started)
+	slices.Sort(names)
+	for _, name := range slices.Compact(names) {
 		if x.groups[g.ID][name] != nil || len(name) > maxTopicName {
 			continue
 		}
@@ -148,7 +153,8 @@ func (b *baseline) update(g Group, name string, ctx modern.DecisionContext) (run
 		next = advance(next, t, g.Offsets)
 	}
 	_, subscribed := slices.BinarySearch(g.Topics, name)
-	unused := !subscribed && !(exists && g.Offsets.InTopic(t))
+	isAwaited := g.IsQueue && !next.TopicID.IsZero() && (!exists || len(next.New) > 0)
+	unused := !subscribed && !isAwaited && !(exists && g.Offsets.InTopic(t))
 	mayBeRestarting := g.Exists && len(g.Topics) == 0
 	switch {
 	case unused && len(next.New) == 0 && !mayBeRestarting:

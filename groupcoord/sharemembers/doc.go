@@ -17,7 +17,7 @@
 //	                                   └────────▶ deleting ─▶ (none)
 //
 // One record of the group contains the lists of initializing, initialized and deleting partitions
-// (partition_state.go).
+// (partition_state.go). A queue gets states without a subscription too (queues.go).
 //
 // # Invariants
 //

@@ -40,7 +40,9 @@ func (gs *Groups) Expire(ctx modern.DecisionContext) Decision {
 	case len(due.Late) > 0:
 		c.fence(due.Late)
 	case !c.g.IsEmpty():
-		c.initializeStates(c.advance(nil, false))
+		c.initializeStates(c.advance(nil, false), c.g.unstarted(ctx.Image))
+	default:
+		c.initializeStates(goal{groupEpoch: c.g.Epoch}, c.g.unstarted(ctx.Image))
 	}
 	d := c.decision()
 	due.Explain(&d.Decision)

@@ -21,6 +21,10 @@ type Config struct {
 	Settings func(group string) modern.Settings
 	// Baselines say which partitions are new to a group. It may be nil.
 	Baselines *baseline.Table
+	// Queue returns the current settings of a group that queues.go needs. If it is nil, no group is a queue.
+	Queue func(group string) Queue
+	// IsClosed reports whether a mirror or a restore still writes a topic and its offsets. Queues need it, and Baselines.
+	IsClosed func(topic string) bool
 }
 
 // Decision is the result of a call, see modern.Decision. After the records are committed, the caller
@@ -77,10 +81,14 @@ func (gs *Groups) Shift(ms int64) {
 }
 
 // SettingsChanged makes all groups read their settings again. A group that waits for its next assignment
-// is examined at once, because the assignment interval may be shorter now. So is one that has got or lost its options.
+// is examined at once, because the assignment interval may be shorter now. So is one that has got or lost its options,
+// and each queue.
 func (gs *Groups) SettingsChanged(now int64) {
 	gs.ForgetSettings()
 	for _, g := range gs.Select(func(g *Group) bool { return g.Epoch > g.AssignmentEpoch || g.overlap != g.wantedOverlap() }) {
+		g.Wake(now)
+	}
+	for _, g := range gs.Queues() {
 		g.Wake(now)
 	}
 }
@@ -92,6 +100,7 @@ func (gs *Groups) TopicsChanged(names []string, _ bool, ctx modern.DecisionConte
 	for _, g := range gs.Select(func(g *Group) bool { return slices.ContainsFunc(names, g.Subscribed) }) {
 		g.Wake(ctx.Now)
 	}
+	gs.wakeQueues(names, ctx)
 }
 
 // States returns the number of share partitions of all groups.

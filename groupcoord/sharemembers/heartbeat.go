@@ -145,7 +145,7 @@ func (c *change) heartbeat(d *draft, r *kmsg.ShareGroupHeartbeatRequest) Reply {
 	movedRack := c.gs.cfg.RackAware && d.old != nil && !modern.Same(d.old.Rack, d.Rack)
 	to := c.advance(d, subscribed || movedRack || d.old.absent)
 	c.reconcile(d, to)
-	c.initializeStates(to)
+	c.initializeStates(to, nil)
 	out := Reply{Reply: modern.Reply{MemberID: d.ID, Epoch: d.Epoch, Interval: c.g.interval(to.groupEpoch)}}
 	if c.initialize != nil {
 		out.Interval = c.g.RebalanceInterval()

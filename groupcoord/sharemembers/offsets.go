@@ -75,6 +75,7 @@ func (gs *Groups) DeleteOffsets(req *kmsg.DeleteShareGroupOffsetsRequest, ctx mo
 	}
 	states := g.states.clone()
 	var gone []ids.TopicIDPartition
+	var forgotten []runtime.Record
 	var bad []kmsg.DeleteShareGroupOffsetsResponseTopic
 	for _, topic := range req.Topics {
 		t, exists := ctx.Image.Topic(topic.Topic)
@@ -87,12 +88,20 @@ func (gs *Groups) DeleteOffsets(req *kmsg.DeleteShareGroupOffsetsRequest, ctx mo
 		if !exists {
 			r.ErrorMessage = &unknownPartition
 		}
+		if g.IsQueue() { // it may wait for the topic to be created again
+			if tombstone := gs.cfg.Baselines.DeleteTopic(g.ID, topic.Topic); len(tombstone) > 0 {
+				forgotten = append(forgotten, tombstone...)
+				r.ErrorCode, r.ErrorMessage = 0, nil
+			}
+		}
 		bad = append(bad, r)
 	}
-	if len(gone) == 0 {
+	if len(gone)+len(forgotten) == 0 {
 		return nil, bad, Decision{}, nil
 	}
-	return gone, bad, g.write(states.record(g.ID)), nil
+	d := g.write(states.record(g.ID))
+	d.Records = append(d.Records, forgotten...)
+	return gone, bad, d, nil
 }
 
 // delete marks a topic as being deleted, and returns the partitions that may have a state. If an

@@ -42,8 +42,8 @@ func (t topics) remove(id ids.TopicID, partitions []int32) {
 	}
 }
 
-// byTopic calls f for each topic with the numbers of its partitions. All partitions of a topic must be
-// next to each other in the slice.
+// byTopic calls f for each topic with the numbers of its partitions. It calls f again for partitions of
+// that topic that are not next to the others in the slice.
 func byTopic(list []ids.TopicIDPartition, f func(id ids.TopicID, partitions []int32)) {
 	for len(list) > 0 {
 		id, n := list[0].Topic, 0
@@ -178,17 +178,21 @@ func topicsOf(list []records.TopicPartitionsInfo) topics {
 	return out
 }
 
-// initializeStates requests the initialization of subscribed partitions that have no state.
-func (c *change) initializeStates(to goal) {
+// initializeStates requests the initialization of subscribed partitions that have no state, and of the
+// partitions in `fromStart`, which begin at their first record.
+func (c *change) initializeStates(to goal, fromStart []ids.TopicIDPartition) {
+	for _, tp := range fromStart {
+		c.g.states.request(tp) // so that it is not missing too
+	}
 	missing := c.g.states.missing(to.topics)
-	if len(missing) == 0 {
+	if len(fromStart)+len(missing) == 0 {
 		return
 	}
-	offsets := make([]ids.Offset, len(missing))
-	for i, tp := range missing {
-		offsets[i] = c.firstOffset(tp)
+	offsets := make([]ids.Offset, len(fromStart))
+	for _, tp := range missing {
+		offsets = append(offsets, c.firstOffset(tp))
 	}
-	c.beginInitialization(&Initialization{Group: c.g.ID, Epoch: to.groupEpoch, Partitions: missing, Offsets: offsets})
+	c.beginInitialization(&Initialization{Group: c.g.ID, Epoch: to.groupEpoch, Partitions: slices.Concat(fromStart, missing), Offsets: offsets})
 }
 
 // firstOffset returns the start offset for a partition without a state. A partition that was added to

@@ -120,6 +120,7 @@ var beyond = []struct {
 	}},
 	{aboutShareGroups, []string{
 		"Unless `share.auto.offset.reset` is set, a topic that is created while the group subscribes to it starts at its first record. Kafka starts at the end.",
+		"A queue gets start offsets for added partitions and for a topic that is created again, even without members. DeleteShareGroupOffsets ends that, also for a deleted topic. Kafka waits for a member.",
 		"The coordinator of a share group assigns partitions as soon as their share state exists. In Kafka the next heartbeat of a member, up to 5 s later, starts the assignment. Unless share.assignment.interval.ms is configured, the least time between two assignments depends on the size of the group.",
 		"If a member of a share group sends no heartbeat within its interval and 2 s after a coordinator has loaded the group, other members get its partitions too. In Kafka they wait for the end of its session.",
 		"The partitions of a share session [deliver equal numbers of records](queues.md#fairness-between-partitions), and the assignor spreads each topic evenly. In Kafka, a worker's commits change which partitions it is served from (KAFKA-21344).",

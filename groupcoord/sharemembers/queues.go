@@ -1,0 +1,95 @@
+package sharemembers
+
+import (
+	"slices"
+
+	"github.com/gregorbroker/gregor/groupcoord/modern"
+	"github.com/gregorbroker/gregor/protocol/ids"
+)
+
+// A queue needs the states of its partitions also without members, because only a partition with a state has a lag and
+// keeps its jobs. So the coordinator creates the states of added partitions, and of topics that are created again. The
+// queue's baselines have the names of its deleted topics.
+
+// Queue is what the settings of a group say about partitions that no member subscribes to.
+type Queue struct {
+	Exists bool // the group is a queue
+	// SkipsRecords means that share.auto.offset.reset may start a topic after its first record. A member must then start it.
+	SkipsRecords bool
+}
+
+func (g *Group) queue() Queue {
+	if g.groups.cfg.Queue == nil {
+		return Queue{}
+	}
+	return g.groups.cfg.Queue(g.ID)
+}
+
+// IsQueue reports whether the group is a queue.
+func (g *Group) IsQueue() bool { return g.queue().Exists }
+
+// Queues returns the groups that are queues, in order.
+func (gs *Groups) Queues() (out []*Group) {
+	for _, id := range gs.IDs() {
+		if g := gs.Get(id); g.IsQueue() {
+			out = append(out, g)
+		}
+	}
+	return out
+}
+
+// StartedTopics returns the names of the existing topics in which the group has a start offset.
+func (g *Group) StartedTopics(image modern.Image) (names []string) {
+	for id := range g.states.initialized {
+		if t, exists := image.TopicByID(id); exists {
+			names = append(names, t.Name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// queueTopics returns the names of a queue's topics in order, also of deleted ones.
+func (g *Group) queueTopics(image modern.Image) []string {
+	names := append(g.StartedTopics(image), g.groups.cfg.Baselines.Topics(g.ID)...)
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// wakeQueues examines the queues that have one of these topics.
+func (gs *Groups) wakeQueues(names []string, ctx modern.DecisionContext) {
+	names = slices.Sorted(slices.Values(names))
+	isChanged := func(name string) bool {
+		_, found := slices.BinarySearch(names, name)
+		return found
+	}
+	for _, g := range gs.Queues() {
+		if slices.ContainsFunc(g.queueTopics(ctx.Image), isChanged) {
+			g.Wake(ctx.Now)
+		}
+	}
+}
+
+// unstarted returns the partitions that a queue must start at their first record.
+func (g *Group) unstarted(image modern.Image) []ids.TopicIDPartition {
+	queue, cfg := g.queue(), &g.groups.cfg
+	if !queue.Exists {
+		return nil
+	}
+	var out []ids.TopicIDPartition
+	for _, name := range g.queueTopics(image) {
+		t, exists := image.Topic(name)
+		_, isDeleting := g.states.deleting[t.ID]
+		isStarted := g.HasStatesIn(t.ID)
+		if !exists || isDeleting || cfg.IsClosed(name) || !isStarted && (queue.SkipsRecords || t.CreatedAt == ids.NoOffset) {
+			continue
+		}
+		for _, tp := range g.states.missing([]modern.Topic{t}) {
+			// An old partition that is initializing belongs to a failed request, which has chosen another offset.
+			if cfg.Baselines.IsNew(g.ID, t, tp.Partition) || isStarted && !g.states.initializing.has(t.ID, tp.Partition) {
+				out = append(out, tp)
+			}
+		}
+	}
+	return out
+}
