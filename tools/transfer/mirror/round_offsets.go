@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregorbroker/gregor/internal/parallel"
+	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/protocol/logread"
 	"github.com/gregorbroker/gregor/tools/transfer"
 )
@@ -26,7 +27,8 @@ func (m *Mirror) applyRound(ctx context.Context, r *round, sent groups, isThorou
 	readers := source.sorted()
 	var present groups
 	hasNewOffsets := slices.ContainsFunc(readers, func(g reader) bool { return len(sent[g]) < len(source[g]) })
-	if isThorough || hasNewOffsets {
+	followsStarts := slices.ContainsFunc(readers, func(g reader) bool { return s.followsAnyStart(source[g], sent[g]) })
+	if isThorough || hasNewOffsets || followsStarts {
 		readers, present, first = m.readPresent(ctx, readers)
 	}
 	changes := make(groups, len(readers))
@@ -119,10 +121,34 @@ func (s *state) chooseOffsets(source, sent, present offsets, isThorough bool) of
 		hasMoved := wasSent && !isSamePlace(last, o)
 		isAheadHere := present[tp].isOwn && present[tp].at > o.at
 		isDue := (isThorough || !wasSent) && !isAheadHere
+		if isAheadHere && s.followsStart(tp, last, o) {
+			continue
+		}
 		if hasMoved || isDue {
+			if o.at == 0 && o.mayBeLogStart() { // the answer while the partition has no leader
+				o.at = s.partition(tp).read().sourceStart
+			}
 			o.at = min(o.at, s.partition(tp).read().copied) // after an offset beyond the end, a consumer might reset to a later end
 			chosen[tp] = o
 		}
 	}
 	return chosen
+}
+
+// mayBeLogStart reports whether an offset can be the answer for a partition that is new to its group. That answer is the
+// present start of the log, so it changes although the group has not moved.
+func (o offset) mayBeLogStart() bool { return !o.isOwn && o.unfinished < 0 }
+
+// followsStart reports whether retention may be the only reason why an offset has changed.
+func (s *state) followsStart(tp ids.TopicPartition, last, now offset) bool {
+	return last.at != now.at && last.mayBeLogStart() && now.mayBeLogStart() && last.at <= s.partition(tp).read().sourceStart
+}
+
+func (s *state) followsAnyStart(source, sent offsets) bool {
+	for tp, o := range source {
+		if last, wasSent := sent[tp]; wasSent && s.followsStart(tp, last, o) {
+			return true
+		}
+	}
+	return false
 }
