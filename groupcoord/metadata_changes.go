@@ -60,8 +60,17 @@ func (s *Service) SettingsChanged() {
 			for _, k := range sh.modernKinds {
 				k.SettingsChanged(now)
 			}
-			sh.newPartitions.findQueues(sh.context(now))
 			return runtime.Outcome{}
 		}, func(error) {}) // a shard that is loading needs no call: it reads the settings after the load
 	}
+}
+
+// OwnSettingsChanged reports a group whose own settings have changed, which may have made it a queue.
+func (s *Service) OwnSettingsChanged(group string) {
+	s.rt.Do(s.PartitionOf(group), group, func(sh *shard, now int64) runtime.Outcome {
+		if sh.share.QueueChanged(group, now) {
+			sh.newPartitions.markStale(group)
+		}
+		return runtime.Outcome{}
+	}, func(error) {}) // a shard that is loading needs no call: it reads the settings after the load
 }

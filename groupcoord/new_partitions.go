@@ -59,15 +59,6 @@ func (n *newPartitions) replayed(key, value records.Record) {
 	}
 }
 
-// findQueues finds the queues that lack baselines. A group can become a queue at any time, through its settings.
-func (n *newPartitions) findQueues(ctx modern.DecisionContext) {
-	for _, g := range n.sh.share.Queues() {
-		if len(n.Missing(n.groupOf(g.ID), ctx)) > 0 {
-			n.markStale(g.ID)
-		}
-	}
-}
-
 func (n *newPartitions) markStale(group string) {
 	if n.stale[group] {
 		return
@@ -84,7 +75,11 @@ func (n *newPartitions) loaded(now int64) {
 	n.reviewAt = now + baselineReviewMs
 	ctx := n.sh.context(now)
 	n.TopicsSeen(ctx)
-	n.findQueues(ctx)
+	for _, g := range n.sh.share.Queues() {
+		if len(n.Missing(n.groupOf(g.ID), ctx)) > 0 {
+			n.markStale(g.ID)
+		}
+	}
 	for _, id := range n.sh.groupIDs() {
 		if _, g := n.sh.find(id); g.IsEmpty() {
 			continue

@@ -51,7 +51,7 @@ func withStoppedQueue(t *testing.T, test func(*stoppedQueue)) {
 
 func (q *stoppedQueue) configure(settings sharemembers.Queue) {
 	q.settings = settings
-	q.h.svc.SettingsChanged()
+	q.h.svc.OwnSettingsChanged("g")
 	synctest.Wait()
 }
 

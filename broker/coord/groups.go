@@ -135,6 +135,11 @@ func consumerProtocolConfigured(broker *configs.Values) bool {
 func (g *Groups) Apply(d *image.Delta, img *image.Image) {
 	if settingsChanged(d.Configs()) {
 		g.SettingsChanged()
+		for _, c := range d.Configs().Changed {
+			if c.Resource.Type == image.GroupResource {
+				g.OwnSettingsChanged(c.Resource.Name)
+			}
+		}
 	}
 	if racksChanged(d.Cluster()) {
 		g.TopicsChanged(slices.Collect(metadataImage{img}.Names), false)

@@ -15,6 +15,7 @@ const findCoordinatorMs = 90_000
 func (gs *Groups) Loaded(ctx modern.DecisionContext) {
 	for _, id := range gs.IDs() {
 		g := gs.Get(id)
+		gs.indexQueue(g)
 		var extraMs int32
 		if g.Settings().HasLongJobs {
 			extraMs = findCoordinatorMs

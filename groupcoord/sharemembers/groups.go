@@ -62,12 +62,13 @@ type Groups struct {
 	withStates modern.GroupIndex[ids.TopicID] // groups whose partitionStates name the topic
 	states     int                            // the sum of partitionStates.count
 	retired    retiredEpochs
+	queues     map[string]*Group // by id; see indexQueue
 }
 
 // New returns an empty Groups.
 func New(cfg Config) *Groups {
 	rules := modern.Rules{Name: "share", MaxSize: cfg.MaxSize, RebalanceInterval: cfg.RebalanceInterval, Settings: cfg.Settings}
-	gs := &Groups{Table: modern.NewTable[*Group](rules), cfg: cfg}
+	gs := &Groups{Table: modern.NewTable[*Group](rules), cfg: cfg, queues: map[string]*Group{}}
 	gs.Subscriptions.HashRackOrder = cfg.RackAware
 	return gs
 }
@@ -81,14 +82,10 @@ func (gs *Groups) Shift(ms int64) {
 }
 
 // SettingsChanged makes all groups read their settings again. A group that waits for its next assignment
-// is examined at once, because the assignment interval may be shorter now. So is one that has got or lost its options,
-// and each queue.
+// is examined at once, because the assignment interval may be shorter now. So is one that has got or lost its options.
 func (gs *Groups) SettingsChanged(now int64) {
 	gs.ForgetSettings()
 	for _, g := range gs.Select(func(g *Group) bool { return g.Epoch > g.AssignmentEpoch || g.overlap != g.wantedOverlap() }) {
-		g.Wake(now)
-	}
-	for _, g := range gs.Queues() {
 		g.Wake(now)
 	}
 }
@@ -135,5 +132,6 @@ func (gs *Groups) remove(g *Group) {
 	}
 	g.states.eachTopic(func(id ids.TopicID) { gs.withStates.Remove(id, g.ID) })
 	gs.states -= g.states.count()
+	delete(gs.queues, g.ID)
 	gs.Remove(g)
 }

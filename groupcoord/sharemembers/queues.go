@@ -1,6 +1,7 @@
 package sharemembers
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/gregorbroker/gregor/groupcoord/modern"
@@ -30,12 +31,30 @@ func (g *Group) IsQueue() bool { return g.queue().Exists }
 
 // Queues returns the groups that are queues, in order.
 func (gs *Groups) Queues() (out []*Group) {
-	for _, id := range gs.IDs() {
-		if g := gs.Get(id); g.IsQueue() {
-			out = append(out, g)
-		}
+	for _, id := range slices.Sorted(maps.Keys(gs.queues)) {
+		out = append(out, gs.queues[id])
 	}
 	return out
+}
+
+// indexQueue must be called when a group is loaded, and when its states or settings have changed.
+func (gs *Groups) indexQueue(g *Group) {
+	if g.IsQueue() {
+		gs.queues[g.ID] = g
+	} else {
+		delete(gs.queues, g.ID)
+	}
+}
+
+// QueueChanged must be called when a group's own settings have changed. It reports whether the group is a queue.
+func (gs *Groups) QueueChanged(id string, now int64) bool {
+	g := gs.Get(id)
+	if g == nil {
+		return false
+	}
+	gs.indexQueue(g)
+	g.Wake(now)
+	return g.IsQueue()
 }
 
 // StartedTopics returns the names of the existing topics in which the group has a start offset.

@@ -214,6 +214,7 @@ func (w *recordReplay) partitionStates(v *records.ShareGroupStatePartitionMetada
 	if w.loading {
 		return
 	}
+	w.g.groups.indexQueue(w.g)
 	for id, t := range s.initializing {
 		for _, p := range t.partitions {
 			if !old.has(id, p) {

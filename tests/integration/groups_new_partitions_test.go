@@ -14,6 +14,7 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tools/admin/share"
 )
 
 // tailCluster has three brokers. Broker 1 coordinates all groups.
@@ -139,6 +140,23 @@ func TestNewPartitionWithoutALeaderStartsAtZero(t *testing.T) {
 				return err
 			}
 			return unless(resp.ErrorCode == 0 && resp.Topics[0].Partitions[0].Offset == 0, "%+v", resp)
+		})
+	})
+}
+
+func TestQueueWithoutWorkersHasALagInARecreatedTopic(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		c := startTailCluster(t)
+		c.ConfigureGroup("q", "gregor.share.retry.backoff.ms", "1000", "share.auto.offset.reset", "earliest")
+		c.Await(func() error { return share.SetStarts(c.Ctx, c.Client, "q", []share.Start{{Topic: "t"}}) })
+		c.run("delete t --execute", "")
+		c.Kill(1)
+		c.Restart(1)
+		c.CreateTopic("t", nil, []int32{3})
+		c.send("t", 0, "job")
+		c.Await(func() error {
+			p := share.AskOffsets(c.Ctx, c.Client, "q")["q"].ByPartition()[ids.TopicPartition{Topic: "t"}]
+			return unless(p != nil && p.StartOffset == 0 && p.Lag == 1, "%+v", p)
 		})
 	})
 }

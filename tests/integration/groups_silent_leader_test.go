@@ -1,0 +1,55 @@
+//go:build synctests
+
+package integration
+
+import (
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregorbroker/gregor/tests/rig"
+)
+
+// A monitor asks for one group after the other, so it must not wait for the leader of a new partition each time.
+func TestMonitorWaitsOnceForASilentLeader(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		c := startTailCluster(t)
+		cl := c.NewClient(kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t", "new"), kgo.ServerSideBalancer(), kgo.DisableAutoCommit())
+		c.wantFirst(cl, "t", 0, "late")
+		c.Must(cl.CommitUncommittedOffsets(c.Ctx))
+		cl.Close()
+		c.CreateTopic("new", nil, []int32{2})
+		monitor := kadm.NewClient(c.Client)
+		isListed := func() bool {
+			all, err := monitor.FetchOffsets(c.Ctx, "g")
+			c.Must(err)
+			o, found := all.Lookup("new", 0)
+			return found && o.At == 0
+		}
+		c.Until("the new partition is listed", isListed)
+
+		countWaits := func() (waits int) {
+			for range 100 {
+				began := time.Now()
+				if !isListed() {
+					t.Fatal("the new partition is missing")
+				}
+				if time.Since(began) > time.Second {
+					waits++
+				}
+			}
+			return waits
+		}
+		c.Must(c.Cluster.StallConnections(1, 2, time.Minute))
+		if waits := countWaits(); waits > 1 {
+			t.Fatalf("%d requests have waited for a leader that hangs", waits)
+		}
+		c.Kill(2)
+		time.Sleep(time.Minute)
+		if waits := countWaits(); waits > 0 {
+			t.Fatalf("%d requests have waited for a partition without a leader", waits)
+		}
+	})
+}
