@@ -23,9 +23,9 @@ type firstOffsets struct {
 }
 
 // addTo adds the new partitions to an answer with all offsets of a group, so that a copy of the group starts where the group
-// would. A group that has never committed gets none, because its partitions stay new only for a while.
+// would. A group that runs without commits gets none: it may want only the tail, and a copied offset would stay.
 func (n *newPartitions) addTo(answer *kmsg.OffsetFetchResponseGroup, image modern.Image, stable bool) {
-	if len(answer.Topics) == 0 {
+	if _, g := n.sh.find(answer.Group); g == nil || len(answer.Topics) == 0 && !g.IsEmpty() {
 		return
 	}
 	req := kmsg.OffsetFetchRequestGroup{Group: answer.Group}

@@ -430,6 +430,8 @@ func TestAllOffsetsIncludeNewPartitions(t *testing.T) {
 		s.h.addPartition("t")
 		s.h.createTopic("t1", 1)
 		s.wantAll("")
+		s.stop()
+		s.wantAll("t-4:3 t-5:0 t1-0:0")
 		s.commit("t", 5, 7)
 		s.wantAll("t-4:3 t-5:7 t1-0:0")
 		r := ask(s.h.svc.OffsetDelete, &kmsg.OffsetDeleteRequest{Group: "g", Topics: []kmsg.OffsetDeleteRequestTopic{

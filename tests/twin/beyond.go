@@ -78,7 +78,7 @@ var beyond = []struct {
 		"After the first restart or change of the controller, blocks of producer ids follow the clock and have 15 digits. Kafka counts on, so metadata from a backup gives out ids again, and new records are dropped as retries.",
 	}},
 	{aboutGroups, []string{
-		"OffsetFetch returns the start of the log for a [partition that is new to a group](../guide/groups.md#new-partitions-and-topics) and has no committed offset. Kafka returns -1, so `auto.offset.reset` applies. A request for all offsets includes these partitions if the group has committed any offset.",
+		"OffsetFetch returns the start of the log for a [partition that is new to a group](../guide/groups.md#new-partitions-and-topics) and has no committed offset. Kafka returns -1, so `auto.offset.reset` applies. A request for all offsets includes these partitions unless the group runs and has never committed.",
 		"For 10 s after a rebalance, an OffsetFetch for a partition that a classic group has assigned, and that the coordinator does not know, is answered COORDINATOR_LOAD_IN_PROGRESS. Kafka returns -1.",
 		"The retention time of offsets starts when their group [stops reading the topic](../guide/groups.md#offset-retention), or at a later commit. Kafka counts from the commit, except that it counts only from the last member's departure in an empty classic group.",
 		"Unless offsets.retention.minutes is set, an offset is [kept after the seven days](../guide/groups.md#offset-retention) until the start of its log has passed it, as far as memory allows. Kafka deletes it, so a group that returns skips records.",
