@@ -42,7 +42,7 @@ func TestMonitorWaitsOnceForASilentLeader(t *testing.T) {
 			}
 			return waits
 		}
-		c.Must(c.Cluster.StallConnections(1, 2, time.Minute))
+		c.Must(c.Cluster.Cut(1, 2))
 		if waits := countWaits(); waits > 1 {
 			t.Fatalf("%d requests have waited for a leader that hangs", waits)
 		}
