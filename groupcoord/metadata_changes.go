@@ -42,6 +42,9 @@ func (s *Service) SettleKeptOffsets(topics []ids.TopicID) {
 func (s *Service) TopicsChanged(names []string, created bool) {
 	for _, p := range s.rt.Partitions() {
 		s.rt.Do(p, "", func(sh *shard, now int64) runtime.Outcome {
+			if created {
+				sh.newPartitions.TopicsSeen(sh.context(now))
+			}
 			for _, k := range sh.modernKinds {
 				k.TopicsChanged(names, created, sh.context(now))
 			}
@@ -60,4 +63,14 @@ func (s *Service) SettingsChanged() {
 			return runtime.Outcome{}
 		}, func(error) {}) // a shard that is loading needs no call: it reads the settings after the load
 	}
+}
+
+// OwnSettingsChanged reports a group whose own settings have changed, which may have made it a queue.
+func (s *Service) OwnSettingsChanged(group string) {
+	s.rt.Do(s.PartitionOf(group), group, func(sh *shard, now int64) runtime.Outcome {
+		if sh.share.QueueChanged(group, now) {
+			sh.newPartitions.markStale(group)
+		}
+		return runtime.Outcome{}
+	}, func(error) {}) // a shard that is loading needs no call: it reads the settings after the load
 }

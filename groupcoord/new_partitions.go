@@ -54,6 +54,8 @@ func (n *newPartitions) replayed(key, value records.Record) {
 		n.markStale(k.GroupID)
 	case *records.ShareGroupMetadataKey:
 		n.markStale(k.GroupID)
+	case *records.ShareGroupStatePartitionMetadataKey:
+		n.markStale(k.GroupID)
 	}
 }
 
@@ -71,11 +73,18 @@ func (n *newPartitions) markStale(group string) {
 // loaded finds the groups whose baselines the last coordinator has not stored.
 func (n *newPartitions) loaded(now int64) {
 	n.reviewAt = now + baselineReviewMs
+	ctx := n.sh.context(now)
+	n.TopicsSeen(ctx)
+	for _, g := range n.sh.share.Queues() {
+		if len(n.Missing(n.groupOf(g.ID), ctx)) > 0 {
+			n.markStale(g.ID)
+		}
+	}
 	for _, id := range n.sh.groupIDs() {
 		if _, g := n.sh.find(id); g.IsEmpty() {
 			continue
 		}
-		if !n.Has(id) || len(n.Missing(n.groupOf(id), n.sh.image())) > 0 {
+		if !n.Has(id) || len(n.Missing(n.groupOf(id), ctx)) > 0 {
 			n.markStale(id)
 		}
 	}
@@ -118,6 +127,9 @@ func (n *newPartitions) expire(now int64) runtime.Outcome {
 		if reviews {
 			out = append(out, n.UpdateOldestMember(g, ctx.Image)...)
 		}
+		if reviews && g.IsQueue {
+			n.sh.share.Get(id).Wake(now) // nothing reports that a closed topic was opened
+		}
 		if len(out) > before {
 			written = append(written, id)
 		}
@@ -137,11 +149,11 @@ func (n *newPartitions) expire(now int64) runtime.Outcome {
 }
 
 // missing returns the records of the baselines that a group has yet to store.
-func (n *newPartitions) missing(group string) []runtime.Record {
+func (n *newPartitions) missing(group string, now int64) []runtime.Record {
 	if !n.stale[group] {
 		return nil
 	}
-	return n.Missing(n.groupOf(group), n.sh.image())
+	return n.Missing(n.groupOf(group), n.sh.context(now))
 }
 
 // retry must be called if the records of an update have failed.
@@ -165,7 +177,10 @@ func (n *newPartitions) groupOf(id string) baseline.Group {
 	}
 	out.Exists, out.Topics = true, g.SubscribedTopics()
 	if share := n.sh.share.Get(id); share != nil {
-		out.Offsets = shareStartOffsets{share}
+		out.Offsets, out.IsQueue = shareStartOffsets{share}, share.IsQueue()
+		if out.IsQueue {
+			out.Started = share.StartedTopics(n.sh.image())
+		}
 	}
 	if p, ok := g.(patternGroup); ok && !g.IsEmpty() {
 		out.Members = p.Subscribers()

@@ -19,16 +19,15 @@ import (
 
 // The ways in which a subscriber names its topics. The patterns match the names that begin with "t".
 const (
-	classicNames    = "classic, names"
-	classicPattern  = "classic, the client's pattern"
-	consumerNames   = "consumer, names"
-	consumerPattern = "consumer, the client's pattern"
-	consumerRegex   = "consumer, the broker's regular expression"
-	streamsSources  = "streams"
+	classicNames   = "classic, names"
+	classicPattern = "classic, the client's pattern"
+	consumerNames  = "consumer, names"
+	consumerRegex  = "consumer, the broker's regular expression"
+	streamsSources = "streams"
 )
 
 var (
-	consumerStyles   = []string{classicNames, classicPattern, consumerNames, consumerPattern, consumerRegex}
+	consumerStyles   = []string{classicNames, classicPattern, consumerNames, consumerRegex}
 	subscriberStyles = append([]string{streamsSources}, consumerStyles...)
 )
 
@@ -283,6 +282,40 @@ func TestNewSubscriptionToAnExistingTopicHasNoOffsets(t *testing.T) {
 	})
 }
 
+// A gateway that tails topics on demand must not read their old records.
+func TestRunningMemberNamesAYoungerTopic(t *testing.T) {
+	withSubscriber(t, consumerStyles, func(_ *testing.T, s *subscriber) {
+		s.h.createTopic("old", 1)
+		s.h.wait(baseline.DiscoveryMs / 2)
+		s.h.createTopic("recent", 1)
+		s.h.wait(baseline.DiscoveryMs * 3 / 4)
+		s.h.createTopic("other", 1)
+		s.extra = []string{"old", "recent"}
+		s.join()
+		s.want("old", -1)
+		if strings.HasPrefix(s.style, "classic") {
+			s.want("recent", 0)
+		} else {
+			s.want("recent", -1)
+		}
+	})
+}
+
+func TestAgeOfATopicRestartsWithTheCoordinator(t *testing.T) {
+	withSubscriber(t, []string{classicPattern}, func(_ *testing.T, s *subscriber) {
+		s.h.createTopic("t1", 1)
+		s.h.createTopic("old", 1)
+		s.idle(2 * baseline.DiscoveryMs)
+		s.failOver(func() {})
+		s.join()
+		s.want("t1", 0)
+		s.idle(2 * baseline.DiscoveryMs)
+		s.extra = []string{"old"}
+		s.join()
+		s.want("old", -1)
+	})
+}
+
 func TestStoppedGroupKeepsANewPartitionWhileItHasOffsets(t *testing.T) {
 	withSubscriber(t, subscriberStyles, func(_ *testing.T, s *subscriber) {
 		s.commit("t", 0, 7)
@@ -371,9 +404,41 @@ func TestOffsetsOutrankTheFirstRecord(t *testing.T) {
 			t.Fatal(err)
 		}
 		s.want("t", -1, 50, 0, 0)
-		if all := ask(s.h.svc.OffsetFetch, fetchOf("g", 8, "")).Groups[0].Topics; len(all[0].Partitions) != 2 {
-			t.Fatalf("monitors, mirrors and backups must see only committed offsets: %+v", all)
+		s.wantAll("t-0:-1 t-1:50 t-2:0 t-3:0")
+	})
+}
+
+// wantAll checks the answer to an OffsetFetch for all offsets.
+func (s *subscriber) wantAll(want string) {
+	var got []string
+	for _, t := range ask(s.h.svc.OffsetFetch, fetchOf("g", 8, "")).Groups[0].Topics {
+		for _, p := range t.Partitions {
+			got = append(got, fmt.Sprintf("%s-%d:%d", t.Topic, p.Partition, p.Offset))
 		}
+	}
+	if strings.Join(got, " ") != want {
+		s.t.Fatalf("all offsets are %q, want %q", got, want)
+	}
+}
+
+// Mirrors and backups copy this answer.
+func TestAllOffsetsIncludeNewPartitions(t *testing.T) {
+	withSubscriber(t, []string{classicNames, consumerNames}, func(_ *testing.T, s *subscriber) {
+		s.h.svc.awaitLogStarts = nil // a monitor must not wait for leaders
+		s.h.starts = map[ids.TopicPartition]ids.Offset{{Topic: "t", Partition: 4}: 3}
+		s.h.addPartition("t")
+		s.h.addPartition("t")
+		s.h.createTopic("t1", 1)
+		s.wantAll("")
+		s.stop()
+		s.wantAll("t-4:3 t-5:0 t1-0:0")
+		s.commit("t", 5, 7)
+		s.wantAll("t-4:3 t-5:7 t1-0:0")
+		r := ask(s.h.svc.OffsetDelete, &kmsg.OffsetDeleteRequest{Group: "g", Topics: []kmsg.OffsetDeleteRequestTopic{
+			{Topic: "t", Partitions: []kmsg.OffsetDeleteRequestTopicPartition{{Partition: 4}}},
+			{Topic: "t1", Partitions: []kmsg.OffsetDeleteRequestTopicPartition{{Partition: 0}}}}})
+		s.must("delete", r.ErrorCode)
+		s.wantAll("t-5:7")
 	})
 }
 

@@ -35,6 +35,7 @@ import (
 	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/groupcoord/modern"
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
+	"github.com/gregorbroker/gregor/groupcoord/sharemembers"
 	"github.com/gregorbroker/gregor/groupcoord/streams"
 	"github.com/gregorbroker/gregor/internal/fair"
 	"github.com/gregorbroker/gregor/protocol/batch"
@@ -65,8 +66,10 @@ type Options struct {
 	LogEnds func(backlogs []deliverystate.Backlog, done func([]LogEnd))
 	// LogStarts is like LogEnds, for the start offsets of partitions. The result lacks those that are not known.
 	LogStarts func(partitions []ids.TopicPartition, done func(map[ids.TopicPartition]ids.Offset))
-	Clock     Clock
-	Logger    *zap.Logger
+	// AwaitLogStarts is like LogStarts, but waits a few seconds for the leaders that do not answer at once.
+	AwaitLogStarts func(partitions []ids.TopicPartition, done func(map[ids.TopicPartition]ids.Offset))
+	Clock          Clock
+	Logger         *zap.Logger
 	// NewUUID returns the random part of new member ids.
 	NewUUID func() string
 	// Tables count the groups and members. They may be nil.
@@ -79,6 +82,8 @@ type ShareOptions struct {
 	Enabled func() bool
 	// Settings returns the current settings of a share group. If it is nil, the settings in Config apply.
 	Settings func(group string) modern.Settings
+	// Queue says whether a share group is a queue. If it is nil, none is.
+	Queue func(group string) sharemembers.Queue
 	// States is used to send requests to the coordinators that store the states of share groups.
 	States deliverystate.GroupPersister
 	// Transactional reports whether a group accepts records in transactions. If it is nil, no group does.
@@ -119,6 +124,7 @@ type Service struct {
 	streamsProtocol  func() bool
 	logEnds          func([]deliverystate.Backlog, func([]LogEnd))
 	logStarts        func([]ids.TopicPartition, func(map[ids.TopicPartition]ids.Offset))
+	awaitLogStarts   func([]ids.TopicPartition, func(map[ids.TopicPartition]ids.Offset))
 	count            counters
 }
 
@@ -134,7 +140,7 @@ func New(o Options) *Service {
 	if s.streamsProtocol = o.Streams.Enabled; s.streamsProtocol == nil {
 		s.streamsProtocol = func() bool { return true }
 	}
-	s.logStarts = o.LogStarts
+	s.logStarts, s.awaitLogStarts = o.LogStarts, o.AwaitLogStarts
 	s.streamsConfig = s.cfg.streamsGroups(o.Streams.Settings)
 	s.count.rebalances = make([]atomic.Uint64, len(kindTable))
 	s.consumerConfig = s.cfg.consumers(o.Settings)

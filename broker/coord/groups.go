@@ -15,6 +15,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/gregorbroker/gregor/broker/backlog"
@@ -24,6 +25,7 @@ import (
 	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/groupcoord/modern"
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
+	"github.com/gregorbroker/gregor/groupcoord/sharemembers"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -35,6 +37,8 @@ type Groups struct {
 	*groupcoord.Service
 	peers *peers
 	ends  *logEnds
+	// silentUntil has a time.Time for each ids.NodeID that has let a request of logStarts time out.
+	silentUntil sync.Map
 
 	servesStreams func() bool
 }
@@ -70,6 +74,7 @@ func NewGroups(o GroupOptions) *Groups {
 			Partitions:    topics{o.Image}.keptPartitions,
 			Enabled:       func() bool { return o.Image().Features.Level(image.ShareVersionFeature) >= 1 },
 			Settings:      shareGroups{Broker: o.Broker}.coordinatorSettings,
+			Queue:         shareGroups{Broker: o.Broker}.queue,
 			States:        o.States,
 			Transactional: o.transactional,
 			Leaders:       o.Claims,
@@ -79,6 +84,9 @@ func NewGroups(o GroupOptions) *Groups {
 		},
 		LogStarts: func(list []ids.TopicPartition, done func(map[ids.TopicPartition]ids.Offset)) {
 			go func() { done(g.logStarts(list)) }()
+		},
+		AwaitLogStarts: func(list []ids.TopicPartition, done func(map[ids.TopicPartition]ids.Offset)) {
+			go func() { done(g.awaitLogStarts(list)) }()
 		},
 		Streams: streams,
 		Clock:   runtime.SystemClock{Wall: o.Now, Expiry: o.ExpiryTime},
@@ -95,6 +103,12 @@ func NewGroups(o GroupOptions) *Groups {
 	})
 	replicas.OnHighWatermark(ids.OffsetsTopic, g.Committed)
 	return g
+}
+
+func (g shareGroups) queue(group string) sharemembers.Queue {
+	own := g.own(group)
+	reset := own[prop.ShareAutoOffsetReset.Name()]
+	return sharemembers.Queue{Exists: isQueue(own), SkipsRecords: reset != "" && reset != "earliest"}
 }
 
 // LogEnds asks the leaders of partitions for their log ends, and for the records in the backlogs of share groups.
@@ -121,6 +135,11 @@ func consumerProtocolConfigured(broker *configs.Values) bool {
 func (g *Groups) Apply(d *image.Delta, img *image.Image) {
 	if settingsChanged(d.Configs()) {
 		g.SettingsChanged()
+		for _, c := range d.Configs().Changed {
+			if c.Resource.Type == image.GroupResource {
+				g.OwnSettingsChanged(c.Resource.Name)
+			}
+		}
 	}
 	if racksChanged(d.Cluster()) {
 		g.TopicsChanged(slices.Collect(metadataImage{img}.Names), false)

@@ -24,6 +24,8 @@ type Table struct {
 	// oldest replaces Member.JoinedAt after a load, because the records of members lack it.
 	oldest map[string]ids.Offset
 	bytes  int
+
+	sightings []sighting // the oldest first; not stored
 }
 
 // baseline is the baseline of one group and topic name.
@@ -47,6 +49,18 @@ func isNew(b *records.TopicBaselineValue, t modern.Topic, partition int32) bool 
 func (x *Table) IsNew(group string, t modern.Topic, partition int32) bool {
 	b := x.groups[group][t.Name]
 	return b != nil && partition >= 0 && partition < t.Partitions && isNew(&b.TopicBaselineValue, t, partition)
+}
+
+// Topics returns the names of the topics for which the group has a baseline, in order.
+func (x *Table) Topics(group string) []string { return slices.Sorted(maps.Keys(x.groups[group])) }
+
+// NewIn returns the new partitions of a topic in which the group has no offset, in order.
+func (x *Table) NewIn(group string, t modern.Topic, offsets Offsets) []int32 {
+	b := x.groups[group][t.Name]
+	if b == nil {
+		return nil
+	}
+	return advance(b.TopicBaselineValue, t, offsets).New
 }
 
 // Has reports whether the group has any baseline.
@@ -102,8 +116,11 @@ func (x *Table) ReplayOldestMember(group string, v *records.OldestMemberValue) {
 	x.oldest[group] = v.JoinedAt
 }
 
-// Shift moves the ends of all grace periods, after a change of the wall clock.
+// Shift moves all times, after a change of the wall clock.
 func (x *Table) Shift(ms int64) {
+	for i := range x.sightings {
+		x.sightings[i].at += ms
+	}
 	for _, topics := range x.groups {
 		for _, b := range topics {
 			if b.graceEnd != 0 {
@@ -115,7 +132,7 @@ func (x *Table) Shift(ms int64) {
 
 // DeleteGroup returns the tombstones of a group's records.
 func (x *Table) DeleteGroup(group string) (out []runtime.Record) {
-	for _, topic := range slices.Sorted(maps.Keys(x.groups[group])) {
+	for _, topic := range x.Topics(group) {
 		out = append(out, tombstone(group, topic))
 	}
 	if _, stored := x.oldest[group]; stored {

@@ -15,6 +15,7 @@ const findCoordinatorMs = 90_000
 func (gs *Groups) Loaded(ctx modern.DecisionContext) {
 	for _, id := range gs.IDs() {
 		g := gs.Get(id)
+		gs.indexQueue(g)
 		var extraMs int32
 		if g.Settings().HasLongJobs {
 			extraMs = findCoordinatorMs
@@ -40,7 +41,9 @@ func (gs *Groups) Expire(ctx modern.DecisionContext) Decision {
 	case len(due.Late) > 0:
 		c.fence(due.Late)
 	case !c.g.IsEmpty():
-		c.initializeStates(c.advance(nil, false))
+		c.initializeStates(c.advance(nil, false), c.g.unstarted(ctx.Image))
+	default:
+		c.initializeStates(goal{groupEpoch: c.g.Epoch}, c.g.unstarted(ctx.Image))
 	}
 	d := c.decision()
 	due.Explain(&d.Decision)

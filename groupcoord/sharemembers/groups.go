@@ -21,6 +21,10 @@ type Config struct {
 	Settings func(group string) modern.Settings
 	// Baselines say which partitions are new to a group. It may be nil.
 	Baselines *baseline.Table
+	// Queue returns the current settings of a group that queues.go needs. If it is nil, no group is a queue.
+	Queue func(group string) Queue
+	// IsClosed reports whether a mirror or a restore still writes a topic and its offsets. Queues need it, and Baselines.
+	IsClosed func(topic string) bool
 }
 
 // Decision is the result of a call, see modern.Decision. After the records are committed, the caller
@@ -58,12 +62,13 @@ type Groups struct {
 	withStates modern.GroupIndex[ids.TopicID] // groups whose partitionStates name the topic
 	states     int                            // the sum of partitionStates.count
 	retired    retiredEpochs
+	queues     map[string]*Group // by id; see indexQueue
 }
 
 // New returns an empty Groups.
 func New(cfg Config) *Groups {
 	rules := modern.Rules{Name: "share", MaxSize: cfg.MaxSize, RebalanceInterval: cfg.RebalanceInterval, Settings: cfg.Settings}
-	gs := &Groups{Table: modern.NewTable[*Group](rules), cfg: cfg}
+	gs := &Groups{Table: modern.NewTable[*Group](rules), cfg: cfg, queues: map[string]*Group{}}
 	gs.Subscriptions.HashRackOrder = cfg.RackAware
 	return gs
 }
@@ -92,6 +97,7 @@ func (gs *Groups) TopicsChanged(names []string, _ bool, ctx modern.DecisionConte
 	for _, g := range gs.Select(func(g *Group) bool { return slices.ContainsFunc(names, g.Subscribed) }) {
 		g.Wake(ctx.Now)
 	}
+	gs.wakeQueues(names, ctx)
 }
 
 // States returns the number of share partitions of all groups.
@@ -126,5 +132,6 @@ func (gs *Groups) remove(g *Group) {
 	}
 	g.states.eachTopic(func(id ids.TopicID) { gs.withStates.Remove(id, g.ID) })
 	gs.states -= g.states.count()
+	delete(gs.queues, g.ID)
 	gs.Remove(g)
 }

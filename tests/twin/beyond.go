@@ -78,7 +78,7 @@ var beyond = []struct {
 		"After the first restart or change of the controller, blocks of producer ids follow the clock and have 15 digits. Kafka counts on, so metadata from a backup gives out ids again, and new records are dropped as retries.",
 	}},
 	{aboutGroups, []string{
-		"OffsetFetch returns the start of the log for a [partition that is new to a group](../guide/groups.md#new-partitions-and-topics) and has no committed offset. Kafka returns -1, so `auto.offset.reset` applies. A request for all offsets returns only committed ones.",
+		"OffsetFetch returns the start of the log for a [partition that is new to a group](../guide/groups.md#new-partitions-and-topics) and has no committed offset. Kafka returns -1, so `auto.offset.reset` applies. A request for all offsets includes these partitions unless the group runs and has never committed.",
 		"For 10 s after a rebalance, an OffsetFetch for a partition that a classic group has assigned, and that the coordinator does not know, is answered COORDINATOR_LOAD_IN_PROGRESS. Kafka returns -1.",
 		"The retention time of offsets starts when their group [stops reading the topic](../guide/groups.md#offset-retention), or at a later commit. Kafka counts from the commit, except that it counts only from the last member's departure in an empty classic group.",
 		"Unless offsets.retention.minutes is set, an offset is [kept after the seven days](../guide/groups.md#offset-retention) until the start of its log has passed it, as far as memory allows. Kafka deletes it, so a group that returns skips records.",
@@ -120,6 +120,7 @@ var beyond = []struct {
 	}},
 	{aboutShareGroups, []string{
 		"Unless `share.auto.offset.reset` is set, a topic that is created while the group subscribes to it starts at its first record. Kafka starts at the end.",
+		"A queue gets start offsets for added partitions and for a topic that is created again, even without members. DeleteShareGroupOffsets ends that, also for a deleted topic. Kafka waits for a member.",
 		"The coordinator of a share group assigns partitions as soon as their share state exists. In Kafka the next heartbeat of a member, up to 5 s later, starts the assignment. Unless share.assignment.interval.ms is configured, the least time between two assignments depends on the size of the group.",
 		"If a member of a share group sends no heartbeat within its interval and 2 s after a coordinator has loaded the group, other members get its partitions too. In Kafka they wait for the end of its session.",
 		"The partitions of a share session [deliver equal numbers of records](queues.md#fairness-between-partitions), and the assignor spreads each topic evenly. In Kafka, a worker's commits change which partitions it is served from (KAFKA-21344).",
