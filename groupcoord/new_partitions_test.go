@@ -293,11 +293,7 @@ func TestRunningMemberNamesAYoungerTopic(t *testing.T) {
 		s.extra = []string{"old", "recent"}
 		s.join()
 		s.want("old", -1)
-		if strings.HasPrefix(s.style, "classic") {
-			s.want("recent", 0)
-		} else {
-			s.want("recent", -1)
-		}
+		s.want("recent", 0) // Java's subscribe(Pattern) sends names with both protocols
 	})
 }
 

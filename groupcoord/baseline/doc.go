@@ -11,7 +11,7 @@
 //	is found by an older member's pattern     no partition
 //	is undeleted, restored or mirrored        its present partitions, because their records are not new
 //
-// A classic member does not say whether it has a pattern, so each topic that is younger than DiscoveryMs counts as found.
+// A client may resolve its pattern itself, in either protocol. So each topic that is younger than DiscoveryMs counts as found.
 //
 // No offset is stored for a new partition. OffsetFetch compares the baseline with the current metadata, and answers with
 // the current start of the log. A change of the metadata therefore needs no work, and no coordinator can miss one.

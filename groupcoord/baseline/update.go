@@ -33,11 +33,8 @@ type Group struct {
 
 // Member is one member of a group.
 type Member struct {
-	JoinedAt ids.Offset // the version of the metadata image at that time; 0 if it is unknown
-	// Topics returns the subscribed topics that a pattern may have found.
-	Topics func() []string
-	// IsClassic means that the member sends only names, whether a pattern has found them or the application has chosen them.
-	IsClassic bool
+	JoinedAt ids.Offset      // the version of the metadata image at that time; 0 if it is unknown
+	Topics   func() []string // that it subscribes to
 }
 
 // Offsets are the committed offsets of a group, or the start offsets of a share group.
@@ -110,15 +107,12 @@ func (x *Table) Missing(g Group, ctx modern.DecisionContext) (out []runtime.Reco
 	return out
 }
 
-// oldestSubscribers returns, for each topic that a pattern may have found, when its oldest subscriber has joined. A classic
-// member counts as no older than DiscoveryMs.
+// oldestSubscribers returns, for each subscribed topic, when its oldest subscriber has joined. A member
+// counts as no older than DiscoveryMs.
 func (x *Table) oldestSubscribers(g Group, ctx modern.DecisionContext) map[string]ids.Offset {
 	out, discovered := map[string]ids.Offset{}, x.discovered(ctx.Now)
 	for m := range g.Members {
-		joinedAt := x.joinedAt(g.ID, m, ctx.Image)
-		if m.IsClassic {
-			joinedAt = max(joinedAt, discovered)
-		}
+		joinedAt := max(x.joinedAt(g.ID, m, ctx.Image), discovered)
 		for _, name := range m.Topics() {
 			if other, found := out[name]; !found || joinedAt < other {
 				out[name] = joinedAt

@@ -26,7 +26,7 @@ func (g *Group) Subscribers() iter.Seq[baseline.Member] {
 				subscribedTopics(m.metadata(*g.protocol), all)
 				return slices.Collect(maps.Keys(all))
 			}
-			if !yield(baseline.Member{JoinedAt: m.joinedAt, Topics: topics, IsClassic: true}) {
+			if !yield(baseline.Member{JoinedAt: m.joinedAt, Topics: topics}) {
 				return
 			}
 		}

@@ -39,12 +39,9 @@ func (g *Group) Subscribers() iter.Seq[baseline.Member] {
 		for _, m := range g.List {
 			topics := func() []string {
 				s := g.subscriptionOf(&m.MemberMetadata)
-				if m.Classic != nil {
-					return s.named.Names()
-				}
-				return s.matched.Names()
+				return slices.Concat(s.named.Names(), s.matched.Names())
 			}
-			if !yield(baseline.Member{JoinedAt: m.joinedAt, Topics: topics, IsClassic: m.Classic != nil}) {
+			if !yield(baseline.Member{JoinedAt: m.joinedAt, Topics: topics}) {
 				return
 			}
 		}
