@@ -115,7 +115,11 @@ var requests = []request{
 		return w.commit(consumerGroup, w.consumer.MemberID, w.consumer.MemberEpoch)
 	}},
 	{name: "OffsetFetch of a group", send: toCoordinator(&kmsg.OffsetFetchRequest{Version: 9, RequireStable: true,
-		Groups: []kmsg.OffsetFetchRequestGroup{{Group: consumerGroup, MemberEpoch: -1}}})},
+		Groups: []kmsg.OffsetFetchRequestGroup{{Group: consumerGroup, MemberEpoch: -1}}}),
+		growsWith: exceptions{partitions: listed}}, // they are new to the group
+	{name: "OffsetFetch of a partition", send: toCoordinator(&kmsg.OffsetFetchRequest{Version: 9, RequireStable: true,
+		Groups: []kmsg.OffsetFetchRequestGroup{{Group: consumerGroup, MemberEpoch: -1,
+			Topics: []kmsg.OffsetFetchRequestGroupTopic{{Topic: topic, Partitions: []int32{0}}}}}})},
 	{name: "DescribeGroups", growsWith: exceptions{members: listed},
 		send: func(w *workload) error {
 			_, err := w.describeClassicGroup()
