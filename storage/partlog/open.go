@@ -82,6 +82,8 @@ type opening struct {
 	aside         *strayDir
 	list          listed // set by loadSegments
 	policyUnknown bool   // Config.Compact is only assumed
+
+	hasInvalidMetadata bool // a power cut can leave zeros in partition.metadata
 }
 
 // checkOwner refuses a folder with the id of another topic. The metadata log is known by its name.
@@ -253,7 +255,8 @@ func (o *opening) restoreFiles(names []vfs.Entry) error {
 			return err
 		}
 	}
-	if clean && len(l.segs) > 0 && !hasName(names, MetadataFile) { // Apache Kafka would take the folder for a stray
+	lacksID := o.hasInvalidMetadata || clean && !hasName(names, MetadataFile)
+	if len(l.segs) > 0 && lacksID { // Apache Kafka would take the folder for a stray
 		if err := l.dir.create(l.topicID); err != nil && l.space.asShortage(err) == nil {
 			return err
 		}
@@ -299,7 +302,7 @@ func (o *opening) sortNames(names []vfs.Entry) (logs []ids.Offset, err error) {
 			if l.topicID.IsZero() {
 				l.topicID = id
 			}
-			l.dir.idKnown = id == l.topicID
+			l.dir.idKnown, o.hasInvalidMetadata = id == l.topicID, id.IsZero()
 		case e.Name == truncationMark:
 			l.truncationUnsynced = true
 		case parseToken(e.Name) != 0 && o.Config.Sync:

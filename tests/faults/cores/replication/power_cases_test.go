@@ -168,7 +168,7 @@ func (s *simulation) flushEveryRecord() {
 // transaction index, and a stray of an earlier topic.
 func TestCheckAcceptsWhatPowerCutsLeave(t *testing.T) {
 	t.Parallel()
-	for _, seed := range []uint64{2027, 2256, 2487, 4179, 5393, 7049, 10428, 12365, 14067, 14127} {
+	for _, seed := range []uint64{2027, 2256, 2487, 4179, 5393, 7049, 10428, 12365, 14067, 14127, 24324} {
 		if _, err := Run(Config{Seed: seed, Flushed: true}); err != nil {
 			t.Error(err)
 		}
