@@ -93,7 +93,7 @@ func (c *backedUp) dialer() *conn.Dialer {
 func (c *backedUp) try(ctx context.Context, line string) (string, error) {
 	var out rig.Output
 	root := &cobra.Command{SilenceErrors: true, SilenceUsage: true}
-	root.AddCommand(cli.BackupCommand(), cli.RestoreCommand(), cli.ShareCommand(), cli.QuotaCommand(), cli.ACLCommand(), cli.ConfigCommand(), cli.TopicCommand(),
+	root.AddCommand(cli.BackupCommand(), cli.RestoreCommand(), cli.ShareCommand(), cli.QuotaCommand(), cli.ACLCommand(), cli.UserCommand(), cli.ConfigCommand(), cli.TopicCommand(),
 		consume.Command())
 	args, place := strings.Fields(line), map[string][]string{"backup": {"--to", c.folder}, "restore": {"--from", c.folder}}
 	if len(args) > 1 && slices.Contains([]string{"list", "status", "verify", "prune"}, args[1]) && !slices.Contains(args, "--to") {

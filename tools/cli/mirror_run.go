@@ -20,16 +20,19 @@ func (f *mirrorFlags) runCommand() *cobra.Command {
 		Use: "run [TOPIC...] --source CLUSTER", Short: "Replicate a source cluster continuously",
 		Long: `Copies the committed records of the named topics, or of all, at their offsets. It also copies new topics
 and partitions, settings, schemas, the offsets of groups and queues, ACLs and quotas. The copies refuse
-producers until 'gregor mirror promote' opens them. The command only reads the source, and keeps no state:
+producers until 'gregor mirror promote' opens them. The command only reads the source, and has no files:
 it may be killed at any time, and two may run at once. --dry-run prints the plan, with what you must
 still create yourself.
 
 It leaves out aborted records, producer ids, transactional ids and delegation tokens. It copies audit
 logs, and topics that begin with __, only if you name them. Passwords need a source that runs gregor,
 and ALTER and CLUSTER_ACTION on its cluster.
---remove-access never removes what the mirror or the brokers need. It removes nothing if the source has
-lost all copied topics, or if the destination has open topics or copies of another cluster that
---exclude does not name.
+What the source revokes is removed from the destination within 10 s: users, passwords and ALLOW
+entries. The mirror remembers digests of them in the topic __gregor_mirror_access, so it keeps what
+you create in the destination. It also keeps what the mirror, the brokers or the clients of open
+topics may need, and its log names that. It revokes nothing if the source has lost all copied topics.
+--remove-access has no effect then either, nor if the destination has open topics or copies of another
+cluster that --exclude does not name.
 A registry without the topic _schemas is asked every 10 s, and its compatibility levels and deletions
 follow within 5 minutes. Modes, aliases without versions and permanent deletions are not copied.`,
 		Example: `  gregor mirror run --source old:9092 -b new:9092 --dry-run
@@ -56,7 +59,7 @@ follow within 5 minutes. Modes, aliases without versions and permanent deletions
 	f.registerNoGroups(cmd)
 	cmd.Flags().StringArrayVar(&f.settings, "config", nil, "`key=value` that every copy has, whatever its source has")
 	cmd.Flags().BoolVar(&f.noAccess, "no-access", false, "leave out ACLs, quotas and users")
-	cmd.Flags().BoolVar(&removeAccess, "remove-access", false, "also remove the ACLs, quotas and passwords that the source does not have, as a standby should")
+	cmd.Flags().BoolVar(&removeAccess, "remove-access", false, "remove all ACLs, quotas and passwords that the source does not have, also those created in the destination")
 	cmd.Flags().StringVar(&metrics, "metrics", "", "serve metrics for Prometheus at this `address`, such as :9465")
 	return command.Acts(cmd)
 }

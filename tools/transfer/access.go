@@ -17,7 +17,9 @@ import (
 // AccessOptions are the choices of CopyAccess.
 type AccessOptions struct {
 	Execute bool
-	// Remove also takes from the destination what the source does not have.
+	// Revocation is nil if the destination keeps what the source has revoked.
+	Revocation *Revocation
+	// Remove also takes from the destination what the source has never had.
 	Remove bool
 	// HasTopic chooses the topics whose ACLs are copied; nil means all.
 	HasTopic func(name string) bool
@@ -45,15 +47,19 @@ type accessCopy struct {
 	vital map[string]bool
 	// areVitalSuper is set if no ACL gives them the rights that they have. No DENY then applies to them.
 	areVitalSuper bool
+	// vitalOwn and hasOwnTopics have the principals that are vital, or may use an open topic, by ACLs that no mirror has added.
+	vitalOwn, hasOwnTopics map[string]bool
+	// deleted has the principals of the users that the source has deleted, and that the destination keeps for its open topics.
+	deleted map[string]bool
 
 	changes, toDo []string
 }
 
 // CopyAccess gives the destination the users, quotas and ACLs of the source. It returns a line for each change that it has
 // made, or would make without Execute, and a sentence for everything that is left to the operator. After an error in one
-// part it goes on with the others. If nothing differs, it sends about nine requests and changes nothing.
+// part it goes on with the others. If nothing differs, it sends about ten requests and changes nothing.
 func CopyAccess(ctx context.Context, source, destination *kgo.Client, o AccessOptions) (changes, toDo []string, err error) {
-	c := &accessCopy{AccessOptions: o, source: source, destination: destination}
+	c := &accessCopy{AccessOptions: o, source: source, destination: destination, deleted: map[string]bool{}}
 	c.present, err = ACLs(ctx, destination)
 	c.hasAuthorizer = err == nil
 	if err != nil && !errors.Is(err, kerr.SecurityDisabled) {
@@ -66,10 +72,17 @@ func CopyAccess(ctx context.Context, source, destination *kgo.Client, o AccessOp
 	if o.Login != "" {
 		c.vital[principal.User+":"+o.Login] = true
 	}
+	var unreadHistory error
+	if o.Revocation != nil {
+		if err := o.Revocation.History.load(ctx); err != nil {
+			unreadHistory, c.Revocation = historyError(err), nil
+		}
+	}
+	c.findOwnPrincipals()
 	if v := vendorOf(ctx, source); v != nil {
 		c.leave("The %s cannot be read. Create users and ACLs for the clients that depend on them.", v.rights)
 	}
-	err = errors.Join(c.copyUsers(ctx), c.copyQuotas(ctx), c.copyACLs(ctx)) // the last two may limit this client
+	err = errors.Join(unreadHistory, c.copyUsers(ctx), c.copyQuotas(ctx), c.copyACLs(ctx)) // the last two may limit this client
 	return c.changes, c.toDo, err
 }
 

@@ -55,13 +55,21 @@ func VitalPrincipals(entries []acl.Binding) map[string]bool {
 }
 
 func (c *accessCopy) copyACLs(ctx context.Context) error {
-	wanted, err := c.wanted, c.unreadACLs
-	if errors.Is(err, kerr.SecurityDisabled) {
+	if errors.Is(c.unreadACLs, kerr.SecurityDisabled) {
 		return nil
 	}
-	if err != nil {
-		return c.unread("ACLs", "DESCRIBE", err)
+	if c.unreadACLs != nil {
+		return c.unread("ACLs", "DESCRIBE", c.unreadACLs)
 	}
+	c.Revocation.rememberACLs(hadACL, c.wanted)
+	wanted := slices.DeleteFunc(slices.Clone(c.wanted), func(a acl.Binding) bool {
+		return c.deleted[a.Principal] && a.Resource == onTopic && a.Permission == allow
+	})
+	// The additions come first, so that a client whose entry is replaced has one at all times.
+	return errors.Join(c.addMissingACLs(ctx, wanted), c.removeExtraACLs(ctx, wanted))
+}
+
+func (c *accessCopy) addMissingACLs(ctx context.Context, wanted []acl.Binding) error {
 	missing, err := c.ofChosenTopics(ctx, c.source, acl.Without(wanted, c.present), slices.ContainsFunc)
 	if err != nil {
 		return fmt.Errorf("the source's topics: %w", err)
@@ -70,12 +78,26 @@ func (c *accessCopy) copyACLs(ctx context.Context) error {
 		c.leave("The source has ACLs, but the destination has no authorizer, and allows everything. Set authorizer.class.name on its nodes.")
 		return nil
 	}
-	for _, some := range acl.AdditionBatches(c.copiable(ctx, missing)) {
+	missing = c.copiable(ctx, missing)
+	var unsaved error
+	if c.Execute { // an entry is in the history first, so that a mirror that is killed now can revoke it later
+		c.Revocation.rememberACLs(gaveACL, missing)
+		unsaved = c.Revocation.save(ctx)
+	}
+	for _, some := range acl.AdditionBatches(missing) {
 		if err := c.applyACLs(ctx, "add", some, acl.AddAll); err != nil {
 			return err
 		}
 	}
-	extra, err := c.ofChosenTopics(ctx, c.destination, acl.Without(c.present, wanted), hasOnly)
+	return unsaved
+}
+
+func (c *accessCopy) removeExtraACLs(ctx context.Context, wanted []acl.Binding) error {
+	extra, err := c.revokeACLs(ctx, acl.Without(c.present, wanted))
+	if err != nil {
+		return err
+	}
+	extra, err = c.ofChosenTopics(ctx, c.destination, extra, hasOnly)
 	if err != nil {
 		return fmt.Errorf("the destination's topics: %w", err)
 	}
@@ -86,7 +108,7 @@ func (c *accessCopy) copyACLs(ctx context.Context) error {
 		return a.Permission == deny || c.vital[a.Principal] || c.belongsToMoved(a)
 	})
 	if len(extra) > 0 {
-		c.leave("The destination keeps %s that the source does not have, such as %s. If you have revoked rights, revoke them there too.",
+		c.leave("The destination keeps %s that the source does not have, such as %s. Check that they are meant.",
 			human.Count(len(extra), "ACL", "ACLs"), extra[0].String())
 	}
 	return nil

@@ -97,10 +97,20 @@ func (c *accessCopy) copyUsers(ctx context.Context) (failed error) {
 	if err != nil {
 		return c.unread("SCRAM users", "DESCRIBE", err)
 	}
-	if len(wanted) == 0 { // its users may be kept elsewhere, which is no reason to remove any
+	removesAll := c.Remove && len(wanted) > 0 // a source without users may keep them elsewhere
+	if len(wanted) == 0 && c.Revocation == nil {
 		return nil
 	}
+	for _, credentials := range wanted {
+		c.Revocation.rememberPasswords(credentials)
+	}
+	if c.Execute { // a password is in the history first, so that a mirror that is killed now can revoke it later
+		failed = c.Revocation.save(ctx)
+	}
 	present, err := Users(ctx, c.destination)
+	if len(wanted) == 0 && errors.Is(err, kerr.ClusterAuthorizationFailed) { // this login cannot have copied a user
+		return failed
+	}
 	if err != nil {
 		return fmt.Errorf("the destination's users: %w", err)
 	}
@@ -112,7 +122,7 @@ func (c *accessCopy) copyUsers(ctx context.Context) (failed error) {
 		if isSecondPassword && len(notAmong(present[owner], wanted[owner])) > 0 {
 			continue
 		}
-		if err := c.copyUser(ctx, name, wanted[name], present[name]); err != nil {
+		if err := c.copyUser(ctx, name, wanted[name], present[name], removesAll); err != nil {
 			failed = errors.Join(failed, fmt.Errorf("user %s: %w", human.Text(name), err))
 		}
 	}
@@ -127,40 +137,56 @@ func mechanismsOf(credentials []user.StoredCredential) string {
 	return strings.Join(names, " and ")
 }
 
-func (c *accessCopy) copyUser(ctx context.Context, name string, wanted, present []user.StoredCredential) error {
+func hasMechanism(list []user.StoredCredential, mechanism int8) bool {
+	return slices.ContainsFunc(list, func(c user.StoredCredential) bool { return c.Mechanism == mechanism })
+}
+
+func (c *accessCopy) copyUser(ctx context.Context, name string, wanted, present []user.StoredCredential, removesAll bool) error {
+	who := principal.User + ":" + ownerOf(name)
 	set, outdated := notAmong(wanted, present), notAmong(present, wanted)
-	change := "add the user " + name
+	hidesKeys := len(wanted) > 0 && wanted[0].Keys == nil
+	remove := c.revokedPasswords(outdated, wanted)
+	if removesAll && !hidesKeys && !c.mayBeVital(name) {
+		remove = outdated
+	}
+	isDeleted := len(wanted) == 0 && len(remove) > 0 && name == ownerOf(name)
 	switch {
-	case len(set) == 0 && len(outdated) == 0, len(wanted) == 0 && !c.Remove, ownerOf(name) == c.Login:
+	case len(set) == 0 && len(outdated) == 0, len(wanted) == 0 && len(remove) == 0 && !removesAll, ownerOf(name) == c.Login:
+		return nil
+	case isDeleted && (c.mayHaveMoved(&name) || c.hasOwnTopics[who]):
+		c.deleted[who] = true
+		c.leave("The source has deleted the user %s, but the destination keeps it, because it may use topics that are no copies.", name)
 		return nil
 	case c.mayHaveMoved(new(ownerOf(name))):
 		c.leave("The user %s differs on the source, and is not copied, because it may have moved with its topics.", name)
 		return nil
-	case len(wanted) > 0 && wanted[0].Keys == nil:
-		if len(present) == 0 {
-			c.leave("The source does not reveal the password of %s. Create that user in the destination, with %s.", name, mechanismsOf(wanted))
-		}
+	case hidesKeys && len(present) == 0:
+		c.leave("The source does not reveal the password of %s. Create that user in the destination, with %s.", name, mechanismsOf(wanted))
 		return nil
+	case hidesKeys:
+		set = nil
 	case len(outdated) == 0 && len(present) > 0 && present[0].Keys == nil: // its password may be another one
 		return nil
-	case len(outdated) == 0:
-	case !c.Remove:
-		c.leave("The user %s keeps a password that the source does not have.", name)
-		return nil
-	case c.mayBeVital(name):
-		c.leave("The user %s keeps a password that the source does not have, because it may be a super user, "+
-			"the mirror's or the brokers'.", name)
-		return nil
-	case len(wanted) == 0:
-		change = "remove the user " + name
-	default:
-		change = "change the password of the user " + name
+	case len(remove) < len(outdated): // a copied password must not bypass the one that the destination keeps
+		set = nil
+		c.leave("The user %s keeps a password that the source does not have%s.", name, whyPasswordIsKept(removesAll))
 	}
-	remove := slices.DeleteFunc(outdated, func(old user.StoredCredential) bool {
-		return slices.ContainsFunc(set, func(c user.StoredCredential) bool { return c.Mechanism == old.Mechanism })
-	})
+	change := "change the password of the user " + name
+	switch {
+	case len(set) == 0 && len(remove) == 0:
+		return nil
+	case len(remove) == 0:
+		change = "add the user " + name
+	case len(set) == 0 && len(remove) == len(present):
+		change = "remove the user " + name
+	}
+	remove = slices.DeleteFunc(remove, func(old user.StoredCredential) bool { return hasMechanism(set, old.Mechanism) })
 	if c.Execute {
-		if err := user.AlterStored(ctx, c.destination, set, remove); err != nil {
+		err := user.AlterStored(ctx, c.destination, set, remove)
+		if errors.Is(err, kerr.PolicyViolation) {
+			c.leave("The user %s is not copied: %v", name, err)
+			return nil
+		} else if err != nil {
 			return err
 		}
 	}
@@ -172,4 +198,11 @@ func (c *accessCopy) copyUser(ctx context.Context, name string, wanted, present 
 func (c *accessCopy) mayBeVital(name string) bool {
 	who := principal.User + ":" + ownerOf(name)
 	return c.vital[who] || !slices.ContainsFunc(c.present, func(a acl.Binding) bool { return a.Principal == who })
+}
+
+func whyPasswordIsKept(removesAll bool) string {
+	if removesAll {
+		return ", because it may be a super user, the mirror's or the brokers'"
+	}
+	return ""
 }

@@ -74,7 +74,7 @@ func AlterStored(ctx context.Context, cl *kgo.Client, set, remove []StoredCreden
 		if err != nil || len(resp.Results) != 1 {
 			return cmp.Or(err, admin.ErrNoAnswer)
 		}
-		switch err := kerr.ErrorForCode(resp.Results[0].ErrorCode); {
+		switch err := admin.NewError(resp.Results[0].ErrorCode, resp.Results[0].ErrorMessage); {
 		case errors.Is(err, kerr.UnacceptableCredential):
 			return logread.Permanent(errors.New("the active controller cannot store a saved credential; " +
 				"all controllers must run gregor"))

@@ -120,7 +120,7 @@ func (d *demotion) noticeTopicsWithoutSource(s *survey) {
 	names := slices.DeleteFunc(s.destination.openTopics(), func(name string) bool { return s.pairs[name] != nil })
 	if len(names) > 0 {
 		d.Notice(fmt.Sprintf("These topics stay open, because the source does not have them: %s. "+
-			"A mirror's --remove-access removes nothing until you delete them, or name them in its --exclude.", group.ShortList(names, ", ")))
+			"A mirror's --remove-access has no effect until you delete them, or name them in its --exclude.", group.ShortList(names, ", ")))
 	}
 }
 

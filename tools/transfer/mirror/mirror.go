@@ -38,7 +38,7 @@ type Options struct {
 	NoGroups            bool
 	Registry            *schema.Registry // of the source, for one that shows no topic _schemas; nil = none
 	Login               string           // of the destination's client, as in transfer.AccessOptions
-	// NoAccess leaves out ACLs, quotas and users. RemoveAccess also removes those that the source does not have.
+	// NoAccess leaves out ACLs, quotas and users. RemoveAccess also removes those that the source has never had.
 	NoAccess, RemoveAccess bool
 	// Notice gets a line for the log. Several goroutines call it.
 	Notice func(line string)
@@ -47,12 +47,13 @@ type Options struct {
 // Mirror copies from one cluster to another.
 type Mirror struct {
 	Options
-	destination  atomic.Pointer[transfer.Destination]
-	registered   int    // the destination's brokers at the start, also those that were down
-	step         string // the step in the origins of its copies; "" unless the mirror belongs to a promotion
-	fetchWait    time.Duration
-	started      time.Time
-	knownSchemas knownSchemas
+	destination   atomic.Pointer[transfer.Destination]
+	registered    int    // the destination's brokers at the start, also those that were down
+	step          string // the step in the origins of its copies; "" unless the mirror belongs to a promotion
+	fetchWait     time.Duration
+	started       time.Time
+	knownSchemas  knownSchemas
+	accessHistory *transfer.AccessHistory
 
 	surveySoon, upkeepSoon signal
 	state                  atomic.Pointer[state]
@@ -115,7 +116,8 @@ func (s signal) await(ctx context.Context, longest time.Duration) bool {
 // New checks both clusters, and changes nothing.
 func New(ctx context.Context, o Options) (*Mirror, error) {
 	m := &Mirror{Options: o, fetchWait: idleFetchWait, started: time.Now(), surveySoon: make(signal, 1), upkeepSoon: make(signal, 1),
-		refusals: map[string]error{}, noticed: map[string]string{}, movedNames: map[string]bool{}}
+		refusals: map[string]error{}, noticed: map[string]string{}, movedNames: map[string]bool{},
+		accessHistory: transfer.NewAccessHistory(o.Destination.Client)}
 	err := logread.Retry(ctx, startWait, func() error {
 		if err := m.readDestination(ctx); err != nil {
 			return err

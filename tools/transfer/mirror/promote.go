@@ -184,7 +184,7 @@ func (p *promotion) noticeDifferences(ctx context.Context) {
 	}
 	changes, toDo, err := p.copyAccess(ctx, false)
 	if len(changes) > 0 {
-		p.Notice("The destination is missing ACLs, quotas or users of the source; 'gregor mirror run --dry-run' lists them.")
+		p.Notice("The destination's ACLs, quotas or users differ from the source's; 'gregor mirror run --dry-run' lists them.")
 	}
 	for _, line := range toDo {
 		p.Notice(line)

@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -110,7 +111,9 @@ func (m *Mirror) copyGroupSettings(ctx context.Context, execute bool) (int, erro
 
 func (m *Mirror) followAccess(ctx context.Context, witness *pair) error {
 	changes, toDo, err := m.copyAccess(ctx, false)
-	if len(changes) > 0 {
+	if len(changes) == 0 {
+		err = errors.Join(err, m.accessHistory.Save(ctx))
+	} else {
 		changes = nil
 		err = m.whileClosed(ctx, witness, func(ctx context.Context) (err error) {
 			changes, toDo, err = m.copyAccess(ctx, true)
@@ -134,16 +137,34 @@ func (m *Mirror) copyAccess(ctx context.Context, execute bool) (changes, toDo []
 	if err != nil {
 		return nil, nil, err
 	}
-	obstacle := m.state.Load().obstacleToRemoval(open)
+	s := m.state.Load().survey
+	obstacle := s.obstacleToRemoval(open)
 	o := transfer.AccessOptions{Execute: execute, Remove: m.RemoveAccess && obstacle == "", Login: m.Login, ClientID: ClientID, Moved: moved}
+	o.Revocation = s.revocation(m.accessHistory, open)
 	if !m.Topics.IsAll() || m.Topics.Exclude != nil {
 		o.HasTopic = m.Topics.Has
 	}
 	changes, toDo, err = transfer.CopyAccess(ctx, m.Source.Client, m.Destination.Client, o)
 	if m.RemoveAccess && !o.Remove {
-		toDo = append(toDo, "--remove-access removes nothing, because "+obstacle)
+		toDo = append(toDo, "--remove-access has no effect, because "+obstacle)
 	}
 	return changes, toDo, err
+}
+
+// revocation returns nil if the source may have lost its users and ACLs, instead of revoking them.
+func (s *survey) revocation(history *transfer.AccessHistory, open []string) *transfer.Revocation {
+	if s.isSourceLost() {
+		return nil
+	}
+	r := &transfer.Revocation{History: history, Source: s.source.id, Open: open}
+	for _, p := range s.destination.closedCopies() {
+		if p.origin.cluster == s.source.id {
+			r.Copies = append(r.Copies, p.name)
+		} else if !slices.Contains(r.OtherSources, p.origin.cluster) {
+			r.OtherSources = append(r.OtherSources, p.origin.cluster)
+		}
+	}
+	return r
 }
 
 // obstacleToRemoval says why the destination may need access that the source does not have, or returns "".

@@ -1,0 +1,164 @@
+package transfer
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregorbroker/gregor/protocol/configs/prop"
+	"github.com/gregorbroker/gregor/protocol/logread"
+	"github.com/gregorbroker/gregor/tools/admin"
+	"github.com/gregorbroker/gregor/tools/admin/topic"
+)
+
+// AccessHistoryTopic stores the AccessHistory in the destination. The value of each record is a sequence of facts.
+const AccessHistoryTopic = "__gregor_mirror_access"
+
+const factsPerRecord = 4096
+
+// fact is a digest of a statement such as "this source has had this ACL". It reveals neither names nor keys.
+type fact [16]byte
+
+func factOf(source, statement string, details ...any) fact {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q %s %q", source, statement, details))
+	return fact(sum[:])
+}
+
+// AccessHistory is the set of the ACLs and passwords that sources have had. It tells what a source has revoked from what the
+// operator has created in the destination. The set only grows, so any number of mirrors may write to it, also late or twice.
+// Only one goroutine may use it.
+type AccessHistory struct {
+	destination *kgo.Client
+	topicID     [16]byte // zero until the topic has been read
+	next        int64    // the first offset that has not been read
+	stored      map[fact]bool
+	unsaved     map[fact]bool
+}
+
+// NewAccessHistory sends no request.
+func NewAccessHistory(destination *kgo.Client) *AccessHistory {
+	return &AccessHistory{destination: destination, stored: map[fact]bool{}, unsaved: map[fact]bool{}}
+}
+
+func (h *AccessHistory) has(f fact) bool { return h.stored[f] || h.unsaved[f] }
+
+func (h *AccessHistory) add(f fact) {
+	if !h.stored[f] {
+		h.unsaved[f] = true
+	}
+}
+
+// load reads the facts that were stored since the last call.
+func (h *AccessHistory) load(ctx context.Context) error {
+	found, err := admin.Metadata(ctx, h.destination, []string{AccessHistoryTopic})
+	if err != nil {
+		return err
+	}
+	t := admin.TopicsOf(found)[AccessHistoryTopic]
+	if t == nil {
+		return admin.ErrNoAnswer
+	}
+	if t.TopicID != h.topicID { // the operator has deleted the topic, to let the mirror forget
+		h.topicID, h.next = t.TopicID, 0
+		clear(h.stored)
+		h.destination.PurgeTopicsFromProducing(AccessHistoryTopic)
+	}
+	if t.ErrorCode == kerr.UnknownTopicOrPartition.Code {
+		return nil
+	}
+	if err := kerr.ErrorForCode(t.ErrorCode); err != nil || len(t.Partitions) != 1 {
+		return cmp.Or(err, errors.New("it must have one partition; delete it"))
+	}
+	const fetchBytes = 8 << 20
+	p := t.Partitions[0]
+	reader := logread.Reader{Send: h.destination.Broker(int(p.Leader)).Request, MaxBytes: fetchBytes}
+	return h.readFrom(ctx, reader, logread.Position{Topic: AccessHistoryTopic, TopicID: t.TopicID, LeaderEpoch: p.LeaderEpoch, MaxBytes: fetchBytes})
+}
+
+func (h *AccessHistory) readFrom(ctx context.Context, reader logread.Reader, from logread.Position) error {
+	for {
+		from.Offset = h.next
+		answers, _ := reader.Fetch(ctx, from)
+		records, next, err := admin.Records(&answers[0])
+		if errors.Is(err, kerr.OffsetOutOfRange) { // the topic was emptied, or has lost its tail
+			start := reader.List(ctx, []logread.Position{from}, logread.Start)[0]
+			if start.Err == nil {
+				h.next = start.Offsets[0]
+				clear(h.stored)
+			}
+		}
+		if err != nil {
+			return err
+		}
+		for _, r := range records {
+			for rest := r.Value; len(rest) >= len(fact{}); rest = rest[len(fact{}):] {
+				h.stored[fact(rest)] = true
+				delete(h.unsaved, fact(rest))
+			}
+		}
+		h.next = next
+		if next >= answers[0].HighWatermark {
+			return nil
+		}
+		if next == from.Offset {
+			return logread.ErrNoRecords
+		}
+	}
+}
+
+// Save stores the facts that CopyAccess has found. It creates the topic with the first fact.
+func (h *AccessHistory) Save(ctx context.Context) error {
+	if len(h.unsaved) == 0 {
+		return nil
+	}
+	if err := h.save(ctx); err != nil {
+		return historyError(err)
+	}
+	for f := range h.unsaved {
+		h.stored[f] = true
+	}
+	clear(h.unsaved)
+	return nil
+}
+
+func (h *AccessHistory) save(ctx context.Context) error {
+	if h.topicID == [16]byte{} {
+		settings := map[string]*string{
+			prop.CleanupPolicy.Name(): new("delete"), prop.RetentionMs.Name(): new("-1"), prop.RetentionBytes.Name(): new("-1"),
+		}
+		created, err := topic.Create(ctx, h.destination, topic.Spec(AccessHistoryTopic, 1, -1, settings), topic.How{})
+		if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
+			return err
+		}
+		admin.AwaitTopic(ctx, h.destination, AccessHistoryTopic)
+		h.topicID = created.TopicID
+	}
+	var all []byte
+	for f := range h.unsaved {
+		all = append(all, f[:]...)
+	}
+	for value := range slices.Chunk(all, factsPerRecord*len(fact{})) {
+		// ProduceSync outlasts its context while a request is in flight.
+		result := make(chan error, 1)
+		h.destination.Produce(ctx, &kgo.Record{Topic: AccessHistoryTopic, Value: value}, func(_ *kgo.Record, err error) { result <- err })
+		select {
+		case err := <-result:
+			if err != nil {
+				return err
+			}
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return nil
+}
+
+func historyError(err error) error {
+	return fmt.Errorf("revocations need the destination's topic %s: %w", AccessHistoryTopic, err)
+}
