@@ -72,6 +72,8 @@ type Options struct {
 	// LeaderChanged is called when the leader of the quorum changes. It must not block, and
 	// may be nil.
 	LeaderChanged func(ids.LeaderAndEpoch)
+	// NodeUser is api.Parts.NodeUser.
+	NodeUser string
 	// Authorizer returns the current access rules. It is nil if no authorizer is configured.
 	Authorizer func() *authz.Rules
 	// Decided is called with the result of each decision of the authorizer; it may be nil.
@@ -161,7 +163,7 @@ func New(o Options) (*Controller, error) {
 		return nil, err
 	}
 	c.api, err = api.New(api.Parts{Node: node, Active: c.active, Quorum: quorum{c.node}, Heartbeats: heartbeats, UnstableVersions: o.Config.Bool(prop.UnstableAPIVersionsEnable),
-		Authorizer: o.Authorizer, Decided: o.Decided, Denied: o.Denied, Auditor: o.Auditor, Loggers: o.Loggers})
+		Authorizer: o.Authorizer, NodeUser: o.NodeUser, Decided: o.Decided, Denied: o.Denied, Auditor: o.Auditor, Loggers: o.Loggers})
 	if err != nil {
 		return nil, errors.Join(err, c.node.Close())
 	}

@@ -22,6 +22,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/conn/failure"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/protocol/security/login"
 	"github.com/gregorbroker/gregor/storage/remote"
 	"github.com/gregorbroker/gregor/storage/remote/remoteconfig"
 )
@@ -179,7 +180,8 @@ func (n *Node) assembleRoles(users *scramUsers) error {
 		Local:         n.watchRestrictions(n.certificates.publishAfter(publish)),
 		BootstrapPath: filepath.Join(n.cfg.MetadataDir, format.BootstrapFile),
 		Incarnation:   incarnation, Endpoints: endpoints(n.cfg.ControllerAdvertised),
-		Loggers: n.o.Log.levels, Active: n.links.Reports, Probe: n.o.Dial, AskBroker: n.askBroker, Denied: denials.warnIfNode,
+		NodeUser: login.PlainNodeUser(v),
+		Loggers:  n.o.Log.levels, Active: n.links.Reports, Probe: n.o.Dial, AskBroker: n.askBroker, Denied: denials.warnIfNode,
 	}
 	if n.audit != nil {
 		o.Auditor = n.audit

@@ -73,6 +73,8 @@ type Parts struct {
 	UnstableVersions bool
 	// Authorizer returns the current access rules. It is nil if no authorizer is configured.
 	Authorizer func() *authz.Rules
+	// NodeUser is the name with which this node logs in to controllers with PLAIN, or "".
+	NodeUser string
 	// Decided is called with the result of each decision of the authorizer; it may be nil.
 	Decided func(allowed bool)
 	Denied  DeniedFunc // may be nil

@@ -34,7 +34,7 @@ func (s *Server) routes() []route {
 		{apikey.AlterPartitionReassignments, command(a, decide.AlterPartitionReassignments)},
 		{apikey.ListPartitionReassignments, command(a, decide.ListPartitionReassignments)},
 		{apikey.AlterClientQuotas, s.alterClientQuotas()},
-		{apikey.AlterUserScramCredentials, command(a, decide.AlterUserSCRAMCredentials)},
+		{apikey.AlterUserScramCredentials, s.alterUserSCRAMCredentials()},
 		{apikey.Vote, s.raft()},
 		{apikey.BeginQuorumEpoch, s.raft()},
 		{apikey.EndQuorumEpoch, s.raft()},

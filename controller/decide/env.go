@@ -72,6 +72,8 @@ type Env struct {
 	MayRestore func() bool
 	// MayFill reports whether the client may write to a topic, or change its settings. Nil means that it may.
 	MayFill func(topic string) bool
+	// ReservedUser is a name that the client may not give to a new SCRAM user, or "".
+	ReservedUser string
 }
 
 // Decision holds the records to append and the response to send after their commit.

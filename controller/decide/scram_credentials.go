@@ -78,6 +78,9 @@ func (e *Env) checkScram(a *scramAlteration) *Error {
 		return errorf(kerr.UnsupportedSaslMechanism, "Unknown SCRAM mechanism")
 	case a.up == nil && e.Image.Scram.Get(a.mech, a.user) == nil:
 		return errorf(kerr.ResourceNotFound, "Attempt to delete a user credential that does not exist")
+	case a.up != nil && a.user == e.ReservedUser && !e.hasScramUser(a.user):
+		return errorf(kerr.PolicyViolation, "The nodes log in as %s, so a user of that name would have their rights: choose another name. "+
+			"To let the nodes use SCRAM, log in as %[1]s.", a.user)
 	case a.restored() != nil:
 	case a.up != nil && a.up.Iterations < sasl.MinIterations:
 		return errorf(kerr.UnacceptableCredential, "Too few iterations")
@@ -85,6 +88,10 @@ func (e *Env) checkScram(a *scramAlteration) *Error {
 		return errorf(kerr.UnacceptableCredential, "Too many iterations")
 	}
 	return nil
+}
+
+func (e *Env) hasScramUser(name string) bool {
+	return e.Image.Scram.Get(image.ScramSHA256, name) != nil || e.Image.Scram.Get(image.ScramSHA512, name) != nil
 }
 
 // record derives the stored keys from a salted password. Neither the password nor a client's proof can
