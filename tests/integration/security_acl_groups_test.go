@@ -230,9 +230,14 @@ func TestACLGroupsThatMatchNobody(t *testing.T) {
 		for _, claim := range []string{"", "groups"} {
 			r := rig.Start(t, rig.Options{Nodes: 1, Properties: map[string]string{groupsClaim: claim, "super.users": "User:ANONYMOUS",
 				"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer"}})
-			for who, warns := range map[string]bool{"User:ann": false, "user:ann": true, "group:ops": true, "Group:ops": claim == ""} {
+			for who, warns := range map[string]bool{"User:ann": false, "Group:ops": claim == ""} {
 				if out, err := r.CommandAt(1, cli.ACLCommand(), "deny", who, "read", "--topic", "t"); err != nil || strings.Contains(out, "matches nobody") != warns {
 					t.Errorf("%s with the claim %q: %v\n%s", who, claim, err, out)
+				}
+			}
+			for _, who := range []string{"user:ann", "Role:ops", "User: ann"} {
+				if _, err := r.CommandAt(1, cli.ACLCommand(), "deny", who, "read", "--topic", "t"); err == nil || !strings.Contains(err.Error(), "matches nobody") {
+					t.Errorf("%s with the claim %q: %v", who, claim, err)
 				}
 			}
 		}

@@ -209,5 +209,5 @@ func TestSkippedChecksAreNamed(t *testing.T) {
 	s.expectOf("ci", cli.TopicCommand(), "add-partitions jobs --to 3", "not checked whether the share group ordered")
 	s.expectOf("ci", cli.ShareCommand(), "create own jobs --dead-letter-topic own --dry-run", "the limit of jobs is not known")
 	s.expectOf("ci", cli.ShareCommand(), "create own jobs --dead-letter-topic own --scheduled", "not checked whether jobs keeps")
-	s.expectOf("ci", cli.ACLCommand(), "deny user:eve read --topic jobs", "not checked whether user:eve matches")
+	s.expectOf("ci", cli.ACLCommand(), "deny Role:eve read --topic jobs", "not checked whether Role:eve matches")
 }

@@ -75,8 +75,11 @@ func (r *Run) readState(ctx context.Context, f *spec.File) (_ *plan.State, _ *sp
 	if len(f.ACLs) > 0 || mayRevoke {
 		errs = append(errs, in.readACLs(ctx), in.readCallerOperations(ctx))
 	}
+	if mayRemoveCredentials || slices.ContainsFunc(f.ACLs, func(a spec.ACL) bool { return acl.NeedsSettings(a.Principal) }) {
+		in.state.BrokerSettings = acl.BrokerSettings(ctx, r.Client)
+	}
 	if mayRemoveCredentials {
-		settings := acl.BrokerSettings(ctx, r.Client)
+		settings := in.state.BrokerSettings
 		in.state.NodeMechanisms = mechanismsIn(settings, prop.SASLMechanismInterBrokerProtocol.Name(), prop.SASLMechanismControllerProtocol.Name())
 		in.state.OfferedMechanisms = mechanismsIn(settings, prop.SASLEnabledMechanisms.Name())
 	}

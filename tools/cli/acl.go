@@ -4,14 +4,12 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/internal/lazyregexp"
 	"github.com/gregorbroker/gregor/tools/admin/acl"
 	"github.com/gregorbroker/gregor/tools/cli/command"
 	"github.com/gregorbroker/gregor/tools/human"
@@ -78,11 +76,15 @@ has no write, and a transactional id no read.`,
 				return err
 			}
 			ask := func(ctx context.Context, cl *kgo.Client) ([]acl.Entry, error) {
-				warnings := []string{acl.Warning(ctx, cl, args[0])}
+				var bindings []acl.Binding
 				for i := range entries {
-					warnings = append(warnings, misleadingResourceName(&entries[i]))
+					bindings = append(bindings, acl.BindingOf(&entries[i]))
 				}
-				command.Warn(cmd, slices.Compact(warnings)...)
+				warnings, err := acl.CheckAll(ctx, cl, bindings)
+				if err != nil {
+					return nil, human.AsUsage(err)
+				}
+				command.Warn(cmd, warnings...)
 				if command.DryRun(cmd) {
 					return acl.PlanAdd(ctx, cl, entries)
 				}
@@ -164,22 +166,6 @@ func printACLs(t io.Writer, list []acl.Entry) {
 	for _, e := range list {
 		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", e.Permission, human.Text(e.Principal), e.Operation, e.Resource, human.Text(e.Name), e.Pattern, human.Text(e.Host))
 	}
-}
-
-var topicCharacters = lazyregexp.New(`^[a-zA-Z0-9._-]+$`)
-
-// misleadingResourceName returns a warning if the name in an entry looks like a list or a pattern, or if no topic can have it.
-func misleadingResourceName(e *kmsg.CreateACLsRequestCreation) string {
-	const fix = "repeat the flag for several names, and use --prefixed without * for their beginning"
-	name := e.ResourceName
-	switch {
-	case name == "*" && e.ResourcePatternType == kmsg.ACLResourcePatternTypeLiteral:
-	case e.ResourceType == kmsg.ACLResourceTypeTopic && !topicCharacters.MatchString(name):
-		return fmt.Sprintf("%s matches no topic: %s", name, fix)
-	case strings.ContainsAny(name, ",*") && e.ResourceType != kmsg.ACLResourceTypeUser: // the name of a certificate has commas
-		return fmt.Sprintf("%s matches only these very characters: %s", name, fix)
-	}
-	return ""
 }
 
 const aclRulesHelp = `A principal is User:NAME or Group:NAME. A host is an IP address, or a range such as 10.0.0.0/8.

@@ -34,7 +34,8 @@ func testACLPages(t *testing.T, c *gregortest.Cluster) {
 	}
 	for want, fields := range map[string][]string{
 		"principal with its type": {"principal", "alice"},
-		"has no operation write":  {"write", "on"},
+		"without blanks":          {"principal", "User: alice"},
+		"matches no topic":        {"resource", "TOPIC"},
 		"as an IP address":        {"host", "example.com"},
 		"* is not a wildcard":     {"name", "a*", "prefixed", "on"},
 		"at least one operation":  {"read", ""},
@@ -44,7 +45,7 @@ func testACLPages(t *testing.T, c *gregortest.Cluster) {
 		add("Allow", fields...).is(http.StatusBadRequest).has(want)
 	}
 	add("Deny", "principal", "Group:ops").has("Group:ops matches nobody until")
-	add("Allow", "name", "orders*").has("* is a wildcard only on its own")
+	add("Deny", "write", "on").is(http.StatusBadRequest).has("has no operation write")
 	add("Allow", "describe", "on").has("adds 2 entries", principal+" allow read group "+group+" any host").confirm()
 	// These differ from the first entry in one part each, and must outlast its removal.
 	add("Allow", "prefixed", "on").has("groups that begin with " + group).confirm()

@@ -77,9 +77,9 @@ func TestOneACLCommandTakesSeveralResources(t *testing.T) {
 
 	p.run("acl allow User:ann describe --topic ord --cluster --prefixed -o json"+root).want(0, `"TOPIC".*"PREFIXED".*\n.*"CLUSTER".*"LITERAL"`, `^$`)
 	p.run("acl allow Group:ops read --topic orders"+root).want(0, ``, ``)
-	p.run("acl allow User:bob read --topic orders --host pc.example"+root).want(0, ``, ``)
-	p.awaitOutput("acl list"+root, "User:bob", 1)
-	p.run("acl who --topic orders"+root).want(0, `THROUGH\nTOPIC +orders +User:ann +\* +DESCRIBE +- +prefix ord\n\n`, `Group:ops matches nobody.*\n.*host pc.example .* matches nobody`)
+	p.run("acl allow User:bob read --topic orders --host pc.example"+root).want(2, `^$`, `the host "pc.example" matches no client`)
+	p.awaitOutput("acl list"+root, "Group:ops", 1)
+	p.run("acl who --topic orders"+root).want(0, `THROUGH\nTOPIC +orders +User:ann +\* +DESCRIBE +- +prefix ord\n\n`, `Group:ops matches nobody`)
 	p.run("acl who --topic orders"+ann).want(0, `User:ann +\* +DESCRIBE`, ``)
 }
 

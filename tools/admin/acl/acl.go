@@ -92,7 +92,7 @@ func AddEach(ctx context.Context, cl kmsg.Requestor, entries []kmsg.CreateACLsRe
 		if err := admin.NewError(r.ErrorCode, r.ErrorMessage); err != nil {
 			failed = append(failed, fmt.Errorf("%s: %w", OperationName(c.Operation), err))
 		} else {
-			added = append(added, bindingOf(c).Entry())
+			added = append(added, BindingOf(c).Entry())
 		}
 	}
 	return added, errors.Join(failed...)
@@ -106,7 +106,7 @@ func PlanAdd(ctx context.Context, cl kmsg.Requestor, entries []kmsg.CreateACLsRe
 		return nil, err
 	}
 	for i := range entries {
-		out = append(out, bindingOf(&entries[i]).Entry())
+		out = append(out, BindingOf(&entries[i]).Entry())
 	}
 	return out, nil
 }

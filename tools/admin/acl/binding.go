@@ -29,6 +29,16 @@ func (b Binding) Entry() Entry {
 	}
 }
 
+// Binding is the inverse of Binding.Entry. A value that kmsg does not know matches nothing.
+func (e Entry) Binding() Binding {
+	resource, _ := kmsg.ParseACLResourceType(e.Resource)
+	pattern, _ := kmsg.ParseACLResourcePatternType(e.Pattern)
+	operation, _ := ParseOperation(e.Operation)
+	permission, _ := kmsg.ParseACLPermissionType(e.Permission)
+	return Binding{Resource: int8(resource), Name: e.Name, Pattern: int8(pattern), Principal: e.Principal, Host: e.Host,
+		Operation: int8(operation), Permission: int8(permission)}
+}
+
 // String returns a text such as "ALLOW User:app READ on TOPIC orders".
 func (b Binding) String() string {
 	e := b.Entry()
@@ -59,7 +69,8 @@ func (b Binding) creation() kmsg.CreateACLsRequestCreation {
 	}
 }
 
-func bindingOf(c *kmsg.CreateACLsRequestCreation) Binding {
+// BindingOf returns the binding that a request creates.
+func BindingOf(c *kmsg.CreateACLsRequestCreation) Binding {
 	return Binding{Resource: int8(c.ResourceType), Name: c.ResourceName, Pattern: int8(c.ResourcePatternType),
 		Principal: c.Principal, Host: c.Host, Operation: int8(c.Operation), Permission: int8(c.PermissionType)}
 }

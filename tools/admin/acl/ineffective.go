@@ -17,28 +17,16 @@ import (
 // Ineffective returns a warning if the cluster would store entries for a principal that matches no client. It returns "" if
 // the brokers do not show their configuration, or have Java classes that may know other types of principals.
 func Ineffective(ctx context.Context, cl *kgo.Client, who string) string {
-	if strings.HasPrefix(who, principal.User+":") {
+	if !NeedsSettings(who) {
 		return ""
 	}
 	return ineffective(BrokerSettings(ctx, cl), who)
 }
 
-// Warning is Ineffective, but also warns if the brokers do not show their configuration.
-func Warning(ctx context.Context, cl *kgo.Client, who string) string {
-	if strings.HasPrefix(who, principal.User+":") {
-		return ""
-	}
-	settings := BrokerSettings(ctx, cl)
-	if len(settings) == 0 {
-		return "not checked whether " + who + " matches a client, which needs DESCRIBE_CONFIGS on the cluster; a user begins with exactly User:"
-	}
-	return ineffective(settings, who)
-}
-
 // ineffective is Ineffective for brokers with the settings v.
 func ineffective(v map[string]string, who string) string {
 	switch {
-	case strings.HasPrefix(who, principal.User+":"):
+	case !NeedsSettings(who):
 	case !strings.HasPrefix(v[prop.AuthorizerClassName.Name()], kafkasClasses), !strings.HasPrefix(v[prop.PrincipalBuilderClass.Name()], kafkasClasses):
 	case !principal.IsGroup(who):
 		return who + " matches nobody: begin it with exactly User: or Group:"

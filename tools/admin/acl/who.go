@@ -48,7 +48,7 @@ func Who(ctx context.Context, cl *kgo.Client, r Resource) (out []Access, warning
 	for _, e := range entries {
 		if warning := ineffective(settings, e.Principal); warning != "" {
 			warnings = append(warnings, warning)
-		} else if e.Host != anyHost && !authz.ParseHosts(e.Host).IsValid() {
+		} else if checkHost(e.Host) != nil {
 			warnings = append(warnings, fmt.Sprintf("the host %s in an entry of %s matches nobody: write an IP address or a range", e.Host, e.Principal))
 		} else {
 			byPrincipal[e.Principal] = append(byPrincipal[e.Principal], e)
@@ -131,13 +131,11 @@ func decide(r Resource, who, host string, entries []Entry) Access {
 	return a
 }
 
-// forAnyHost returns an entry as brokers store it, but without its host. A value that kmsg does not know matches nothing.
+// forAnyHost returns an entry as brokers store it, but without its host.
 func forAnyHost(kind kmsg.ACLResourceType, e Entry) *image.ACL {
-	pattern, _ := kmsg.ParseACLResourcePatternType(e.Pattern)
-	operation, _ := ParseOperation(e.Operation)
-	permission, _ := kmsg.ParseACLPermissionType(e.Permission)
-	return &image.ACL{ResourceType: int8(kind), ResourceName: e.Name, PatternType: int8(pattern), Principal: e.Principal, Host: anyHost,
-		Operation: int8(operation), Permission: int8(permission)}
+	b := e.Binding()
+	return &image.ACL{ResourceType: int8(kind), ResourceName: b.Name, PatternType: b.Pattern, Principal: b.Principal, Host: anyHost,
+		Operation: b.Operation, Permission: b.Permission}
 }
 
 // clientOf returns a client that has only this principal. For a group it is a member that no entry names.

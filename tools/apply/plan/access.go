@@ -8,7 +8,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/controller/authz"
 	"github.com/gregorbroker/gregor/protocol/security/principal"
 	"github.com/gregorbroker/gregor/protocol/security/sasl"
 	"github.com/gregorbroker/gregor/tools/admin/acl"
@@ -169,11 +168,14 @@ func (p *planner) planACLs() {
 	for _, entry := range p.file.ACLs {
 		for _, a := range entry.Bindings() {
 			declared[a] = entry.At
-			if !exists[a] {
-				p.checkACL(entry, a)
-				p.NewACLs = append(p.NewACLs, a)
-				p.show(Change{Action: Add, Kind: "acl", Name: a.String()})
+			if exists[a] {
+				continue
 			}
+			if !p.checkACL(entry, a) {
+				break
+			}
+			p.NewACLs = append(p.NewACLs, a)
+			p.show(Change{Action: Add, Kind: "acl", Name: a.String()})
 		}
 	}
 	p.pruneACLs(declared)
@@ -204,21 +206,17 @@ func (p *planner) pruneACLs(declared map[acl.Binding]spec.Position) {
 }
 
 // checkACL replaces the validation that CreateAcls lacks.
-func (p *planner) checkACL(entry spec.ACL, a acl.Binding) {
-	operation := kmsg.ACLOperation(a.Operation)
-	effective := acl.OperationsOn(kmsg.ACLResourceType(a.Resource))
-	isWrongOperation := operation != kmsg.ACLOperationAll && !slices.Contains(effective, operation)
-	isWildcard := a.Name == "*" && !entry.Prefixed
-	switch {
-	case a.Host != "*" && !authz.ParseHosts(a.Host).IsValid():
-		p.problems.Add(entry.At.Of("host"), "the host %s matches no client: write an IP address or a range", a.Host)
-	case isWrongOperation:
-		p.warn(entry.At.Sprintf("%s has no effect: remove that operation", a.String()))
-	case strings.Contains(a.Name, "*") && !isWildcard:
-		p.warn(entry.At.Sprintf(`the * in %s is not a wildcard: write only the prefix, with "prefixed: true"`, a.Name))
-	case !strings.HasPrefix(a.Principal, userPrefix) && !principal.IsGroup(a.Principal):
-		p.warn(entry.At.Sprintf("%s may match nobody: begin it with exactly User: or Group:", a.Principal))
+func (p *planner) checkACL(entry spec.ACL, a acl.Binding) (isValid bool) {
+	warnings, err := acl.Check(a, p.state.BrokerSettings)
+	if err != nil {
+		p.problems.Add(entry.At, "%v", err)
 	}
+	for _, warning := range warnings {
+		if line := entry.At.Sprintf("%s", warning); !slices.Contains(p.Warnings, line) {
+			p.warn(line)
+		}
+	}
+	return err == nil
 }
 
 func (p *planner) planQuotas() {

@@ -40,6 +40,8 @@ type State struct {
 	CallerOperations int32
 	// NodeMechanisms are the SCRAM mechanisms with which the nodes may authenticate, and OfferedMechanisms those of any listener.
 	NodeMechanisms, OfferedMechanisms []string
+	// BrokerSettings are nil unless the plan needs them.
+	BrokerSettings map[string]string
 }
 
 // Topic is an existing topic.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"net/http"
-	"net/netip"
 	"slices"
 	"strings"
 
@@ -58,12 +57,7 @@ func typedRule(r *web.Request, verb string) (rule, error) {
 		u.Pattern = "PREFIXED"
 	}
 	t, known := typeOf(u.Resource)
-	kind, name, _ := strings.Cut(u.Principal, ":")
-	_, notAddress := netip.ParseAddr(u.Host)
-	_, notNetwork := netip.ParsePrefix(u.Host)
 	switch {
-	case kind == "" || name == "":
-		return u, web.Invalid("Write the principal with its type, such as User:alice or Group:ops. User:* means everybody.")
 	case !known:
 		return u, web.Invalid("Choose a type of resource.")
 	case u.Resource == "CLUSTER" && (u.Name != "" && u.Name != clusterName || u.Pattern != "LITERAL"):
@@ -72,19 +66,9 @@ func typedRule(r *web.Request, verb string) (rule, error) {
 		u.Name = clusterName
 	case u.Name == "":
 		return u, web.Invalid("Write the name of the %s, or * for all %s.", t.one, t.all)
-	case u.Pattern == "PREFIXED" && strings.HasSuffix(u.Name, "*"):
-		return u, web.Invalid("In a prefix, * is not a wildcard. Write only the beginning of the names.")
-	}
-	if u.Host != "*" && notAddress != nil && notNetwork != nil {
-		return u, web.Invalid("Write the host as an IP address, or leave it empty. Brokers do not match host names.")
 	}
 	if len(u.operations) == 0 {
 		return u, web.Invalid("Choose at least one operation.")
-	}
-	for _, o := range u.operations {
-		if o != "ALL" && !slices.Contains(t.operations, o) {
-			return u, web.Invalid("A %s has no operation %s. Choose from all, %s.", t.one, word(o), listOf(t.operations))
-		}
 	}
 	return u, nil
 }
@@ -99,6 +83,10 @@ func addACLs(verb, button string) web.Action {
 		if err != nil {
 			return web.Plan{}, err
 		}
+		warnings, err := acl.CheckAll(r.Context(), r.Client, u.bindings())
+		if err != nil {
+			return web.Plan{}, web.Invalid("%v.", err)
+		}
 		stored, err := u.stored(r.Context(), r.Client)
 		if err != nil {
 			return web.Plan{}, explainACLs(r, err)
@@ -110,7 +98,7 @@ func addACLs(verb, button string) web.Action {
 		if u.Host != "*" {
 			c = c.Flag("host", u.Host)
 		}
-		preview := addPreview(r, u, acl.Warning(r.Context(), r.Client, u.Principal))
+		preview := addPreview(r, u, warnings)
 		return web.Plan{Preview: preview, Commands: []web.Command{c}, Button: button, Next: web.URL(web.ACLs.URL, "principal", u.Principal)}, nil
 	}
 	return web.Action{Needs: web.OnCluster(kmsg.ACLOperationAlter), Form: form, Plan: plan}

@@ -150,8 +150,15 @@ func (u rule) concerns(who string) bool {
 // isForGroup reports whether the rule is for the members of a group. Only their access tokens say who they are.
 func (u rule) isForGroup() bool { return principal.IsGroup(u.Principal) }
 
-// hasFalseWildcard reports whether the name looks like a pattern, although Kafka compares it literally.
-func (u rule) hasFalseWildcard() bool { return u.Name != "*" && strings.Contains(u.Name, "*") }
+// bindings returns an entry for each operation of a rule that is nameable.
+func (u rule) bindings() (list []acl.Binding) {
+	for _, operation := range u.operations {
+		e := u.Entry
+		e.Operation = operation
+		list = append(list, e.Binding())
+	}
+	return list
+}
 
 // locksOut reports whether the loss of the rule's operations can take away the right to change ACLs.
 func (u rule) locksOut() bool {
