@@ -76,6 +76,12 @@ func (g generator) access() string {
 		for _, resource := range g.some("topic: no|'*'", "group: on", "transactionalId: t", "user: User:a", "cluster: true") {
 			operations := append(g.some("read", "write"), "describe")
 			keys := append(g.some("permission: deny", "prefixed: true", "host: 10.0.0.1"), resource)
+			if slices.Contains(keys, "permission: deny") && !strings.HasPrefix(resource, "topic") { // a denial must have an effect
+				operations = []string{"all"}
+			}
+			if strings.Contains(resource, "*") {
+				keys = slices.DeleteFunc(keys, func(key string) bool { return key == "prefixed: true" })
+			}
 			acls = append(acls, fmt.Sprintf("{principal: %s, operations: [%s], %s}", who, commas(operations), commas(keys)))
 		}
 	}
