@@ -4,6 +4,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/gregorbroker/gregor/node/monitor"
+	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/conn/refusal"
@@ -37,8 +38,13 @@ func (n *Node) newHTTPServer() (open func() error) {
 		server = monitor.New(monitor.Options{Ready: n.Ready, InSync: n.inSyncForAnybody, Sources: n.sources(),
 			MetadataEnd: func() int64 { return int64(n.controller.QuorumMetrics().LogEnd.Offset) },
 			TLS:         n.certificates.httpPort, Token: string(n.cfg.Values.Secret(prop.GregorHTTPMetricsToken)),
-			Profiles: n.cfg.Values.Bool(prop.GregorHTTPPprofEnable), Logger: n.log})
+			NeedsToken: func() bool { return n.cfg.MetricsNeedToken(n.presentConfig()) },
+			Profiles:   n.cfg.Values.Bool(prop.GregorHTTPPprofEnable), Logger: n.log})
 		n.log.Info("HTTP port", zap.Stringer("bound", l.Addr()))
+		if n.cfg.MetricsNeedToken(n.cfg.Values) && !n.cfg.Values.IsSet(prop.GregorHTTPMetricsToken) {
+			n.log.Warn("Nobody can read /metrics, because it names topics and groups, and this node restricts access: " +
+				"set gregor.http.metrics.token, and give that token to Prometheus")
+		}
 		go func() {
 			defer close(served)
 			if err := server.Serve(l); err != nil {
@@ -47,6 +53,14 @@ func (n *Node) newHTTPServer() (open func() error) {
 		}()
 		return nil
 	}
+}
+
+// presentConfig returns server.properties with the broker's dynamic keys.
+func (n *Node) presentConfig() *configs.Values {
+	if n.broker == nil {
+		return n.cfg.Values
+	}
+	return n.broker.Config().Now()
 }
 
 // HTTPAddr returns the address of /metrics and /readyz, or "" without gregor.http.listener.

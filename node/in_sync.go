@@ -34,7 +34,7 @@ func (n *Node) InSync(ctx context.Context) error { return n.inSync(ctx, true) }
 
 // inSyncForAnybody is InSync for /insyncz, which needs no credentials. A node that protects its data names no topic.
 func (n *Node) inSyncForAnybody(ctx context.Context) error {
-	return n.inSync(ctx, n.authorizer == nil && !n.cfg.AsksForCredentials())
+	return n.inSync(ctx, !n.cfg.HidesNames(n.presentConfig()))
 }
 
 func (n *Node) inSync(ctx context.Context, mayNameTopics bool) error {

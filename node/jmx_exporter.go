@@ -34,7 +34,7 @@ func loadExporters(cfg *config.Node) (exporters []*jmx.Exporter, warnings []stri
 			continue
 		}
 		exporters = append(exporters, e)
-		metricsAreProtected := cfg.UsesHTTPS() || cfg.Values.Secret(prop.GregorHTTPMetricsToken) != ""
+		metricsAreProtected := cfg.UsesHTTPS() || cfg.MetricsNeedToken(cfg.Values)
 		if metricsAreProtected && e.TLS == nil && e.Password == nil {
 			warnings = append(warnings, fmt.Sprintf("Unlike /metrics, the JMX exporter's port %d has no TLS and no "+
 				"password: add httpServer to %s, or remove the option -javaagent", a.Port, a.File))

@@ -18,6 +18,25 @@ func (n *Node) UsesHTTPS() bool {
 	return n.Values.String(prop.GregorHTTPListener) != "" && n.Values.Bool(prop.GregorHTTPSSLEnable)
 }
 
+// HidesNames reports whether the names of topics, groups and clients are only for clients with credentials. That is so if
+// the node has an authorizer, a token for its metrics, or a listener with authentication. The argument v is the node's
+// present configuration, in which listeners may have changed.
+func (n *Node) HidesNames(v *configs.Values) bool {
+	listeners := n.ControllerListeners
+	if n.Broker {
+		changed, _ := n.BrokerListeners(v) // after an error, the broker uses those of its file
+		listeners = slices.Concat(n.Listeners, changed)
+	}
+	isProtected := func(e configs.Endpoint) bool { return authenticates(v, e) }
+	return slices.ContainsFunc(listeners, isProtected) || v.String(prop.AuthorizerClassName) != "" ||
+		v.IsSet(prop.GregorHTTPMetricsToken)
+}
+
+// MetricsNeedToken reports whether requests for metrics and profiles must have the token, even if none is set.
+func (n *Node) MetricsNeedToken(v *configs.Values) bool {
+	return v.IsSet(prop.GregorHTTPMetricsToken) || n.HidesNames(v) && !v.Bool(prop.GregorHTTPAllowAnonymous)
+}
+
 // refuseHTTPSecurity returns an error if the HTTP port would have less protection than the operator intends.
 func (n *Node) refuseHTTPSecurity() error {
 	key := prop.GregorHTTPMetricsToken

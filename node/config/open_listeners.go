@@ -34,12 +34,6 @@ func authenticates(v *configs.Values, e configs.Endpoint) bool {
 	return strings.HasPrefix(e.Protocol, "SASL_") || e.Protocol == "SSL" && v.Listener(e.Name).String(prop.SSLClientAuth) == "required"
 }
 
-// AsksForCredentials reports whether clients must authenticate on one of the broker's listeners, or to read metrics.
-func (n *Node) AsksForCredentials() bool {
-	isProtected := func(e configs.Endpoint) bool { return authenticates(n.Values, e) }
-	return slices.ContainsFunc(n.Listeners, isProtected) || n.Values.IsSet(prop.GregorHTTPMetricsToken)
-}
-
 // TrustsMachine reports whether a listener's only protection is that other machines cannot reach it.
 func TrustsMachine(v *configs.Values, e configs.Endpoint) bool {
 	return configs.IsLoopback(e.Host) && !authenticates(v, e)

@@ -42,11 +42,13 @@ type Options struct {
 	Sources     []Source
 	// Profiles enables /debug/pprof.
 	Profiles bool
-	// TLS returns the configuration for a new connection; nil for no TLS. Token is a bearer token; "" for none.
+	// TLS returns the configuration for a new connection; nil for no TLS. Token is a bearer token; "" admits nobody.
 	// Metrics and profiles require both. Health checks require neither.
-	TLS    func() *tls.Config
-	Token  string
-	Logger *zap.Logger
+	TLS   func() *tls.Config
+	Token string
+	// NeedsToken reports whether a request needs the token now; nil = none does.
+	NeedsToken func() bool
+	Logger     *zap.Logger
 }
 
 // Server is an HTTP server for metrics, liveness and readiness.

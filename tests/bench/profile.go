@@ -31,7 +31,7 @@ func withHTTP(sw node.Software) node.Software {
 		if !strings.Contains(string(text), key) {
 			addr := fmt.Sprint("127.0.0.1:", ports[0])
 			httpPorts.Store(config, addr)
-			overrides = append(slices.Clone(overrides), key+addr)
+			overrides = append(slices.Clone(overrides), key+addr, "gregor.http.allow.anonymous=true")
 		}
 		return server(config, overrides...)
 	}

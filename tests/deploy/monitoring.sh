@@ -32,6 +32,7 @@ controller.listener.names=CONTROLLER
 listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SASL_SSL:SASL_SSL
 controller.quorum.voters=1@localhost:9193,2@localhost:9293,3@localhost:9393
 gregor.http.listener=localhost:9${id}04
+gregor.http.allow.anonymous=true
 default.replication.factor=3
 min.insync.replicas=2
 offsets.topic.num.partitions=3

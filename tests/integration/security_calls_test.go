@@ -77,7 +77,8 @@ func TestEachCallNeedsItsPermissionsAndARefusalIsAudited(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
 		file := filepath.Join(t.TempDir(), "audit.log")
 		o := securedWith()
-		o.Properties = map[string]string{"gregor.audit.log.file": file, "gregor.http.listener": "127.0.0.1:0"}
+		o.Properties = map[string]string{"gregor.audit.log.file": file, "gregor.http.listener": "127.0.0.1:0",
+			"gregor.http.allow.anonymous": "true"}
 		for _, call := range ext.Calls() {
 			for lacks := range len(call.Needs) + 1 {
 				o.Users = append(o.Users, rig.User{Name: userOf(call, lacks), Password: "secret"})

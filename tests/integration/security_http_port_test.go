@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+
 	"github.com/gregorbroker/gregor/tests/rig"
 	"github.com/gregorbroker/gregor/tests/rig/loopback"
 	"github.com/gregorbroker/gregor/tests/rig/node"
@@ -93,6 +95,33 @@ func TestHTTPPortWithTLSAndToken(t *testing.T) {
 		if strings.Contains(srv.Output(), "s3cre") {
 			t.Error("the log has the token")
 		}
+	})
+}
+
+func TestMetricsOfANodeThatRestrictsAccess(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		_, id := rig.NewCA(t)
+		srv := rig.NewNode(t, node.Place{TLS: id.Client()}, rig.Secured(t, id, "PEM", map[string]string{"gregor.http.listener": "127.0.0.1:0"}))
+		for settings, want := range map[string]string{
+			"ssl.client.auth=none":                                              "200",
+			"ssl.client.auth=required":                                          "401",
+			"ssl.client.auth=required gregor.http.allow.anonymous=true":         "200",
+			"gregor.http.metrics.token=s3cret gregor.http.allow.anonymous=true": "401",
+			"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer allow.everyone.if.no.acl.found=true": "401",
+		} {
+			rig.Must(t, srv.Start(strings.Fields(settings)...))
+			rig.AwaitAnswer(t, srv, "/metrics", want)
+			rig.AwaitAnswer(t, srv, "/debug/pprof/", want)
+			rig.AwaitAnswer(t, srv, "/insyncz", "200")
+			rig.Stop(t, srv)
+		}
+
+		rig.Must(t, srv.Start())
+		change := []kadm.AlterConfig{{Name: "listener.name.plaintext.ssl.client.auth", Value: new("required")}}
+		changed, err := kadm.NewClient(rig.Client(t, srv)).AlterBrokerConfigs(rig.Context(t), change, 1)
+		rig.Must(t, err)
+		rig.Must(t, changed[0].Err)
+		rig.AwaitAnswer(t, srv, "/metrics", "401")
 	})
 }
 

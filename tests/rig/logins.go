@@ -50,6 +50,7 @@ func WithLogins(extra map[string]string) map[string]string {
 		"listener.name.plaintext.scram-sha-256.connections.max.reauth.ms": "3600000",
 		"connection.failed.authentication.delay.ms":                       "40",
 		"sasl.server.max.receive.size":                                    "1024",
+		"gregor.http.allow.anonymous":                                     "true",
 	}
 	maps.Copy(p, extra)
 	return p

@@ -105,6 +105,7 @@ var (
 	GregorFormatScram                                    = Secret{"gregor.format.scram"}                                      // broker
 	GregorFsyncEnable                                    = Bool{"gregor.fsync.enable"}                                        // broker, topic
 	GregorGroupRebalanceHeartbeatIntervalMs              = Int{"gregor.group.rebalance.heartbeat.interval.ms"}                // broker
+	GregorHTTPAllowAnonymous                             = Bool{"gregor.http.allow.anonymous"}                                // broker
 	GregorHTTPListener                                   = String{"gregor.http.listener"}                                     // broker
 	GregorHTTPMetricsToken                               = Secret{"gregor.http.metrics.token"}                                // broker
 	GregorHTTPPprofEnable                                = Bool{"gregor.http.pprof.enable"}                                   // broker

@@ -132,7 +132,7 @@ func (c *cluster) equip(i int, host string, software []node.Software) error {
 	address := func(host string, port int) string { return net.JoinHostPort(host, fmt.Sprint(ports[port])) }
 	if len(software) == 1 && software[0].Name == "gregor" {
 		c.metrics = append(c.metrics, address(host, 0))
-		s.Override("gregor.http.listener=" + c.metrics[i])
+		s.Override("gregor.http.listener="+c.metrics[i], "gregor.http.allow.anonymous=true")
 	}
 	if i < brokers {
 		listener, err := net.Listen("tcp", address("127.0.0.1", 1))

@@ -85,6 +85,7 @@ func startCluster(t *testing.T) *cluster {
 		p := securedProperties()
 		maps.Copy(p, common)
 		p["gregor.http.listener"] = c.http[place.Roles]
+		p["gregor.http.allow.anonymous"] = "true"
 		p["log.retention.check.interval.ms"] = "500"
 		s, err := node.NewAt(software, place, p)
 		check(t, err)

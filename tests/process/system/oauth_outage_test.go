@@ -65,6 +65,7 @@ func (p *failingProvider) properties() map[string]string {
 		"sasl.oauthbearer.jwks.endpoint.url": p.url, "sasl.oauthbearer.token.endpoint.url": p.url + "/token",
 		"sasl.oauthbearer.expected.issuer": "https://id.example", "sasl.oauthbearer.expected.audience": "kafka",
 		"sasl.oauthbearer.client.credentials.client.id": "node", "gregor.http.listener": "127.0.0.1:0",
+		"gregor.http.allow.anonymous": "true",
 	}
 	for _, listener := range []string{"plaintext", "controller"} {
 		prefix := "listener.name." + listener + ".oauthbearer."

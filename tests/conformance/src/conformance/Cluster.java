@@ -73,6 +73,7 @@ public final class Cluster {
         p.put("process.roles", Stream.of(n.broker ? "broker" : "", n.controller ? "controller" : "").filter(r -> !r.isEmpty()).collect(Collectors.joining(",")));
         p.put("node.id", "" + n.id);
         if (spec.metrics) p.put("gregor.http.listener", "127.0.0.1:" + n.httpPort);
+        if (spec.metrics) p.put("gregor.http.allow.anonymous", "true");
         p.putIfAbsent("listeners", String.join(",", listeners));
         p.putIfAbsent("listener.security.protocol.map", spec.brokerListener + ":" + spec.brokerSecurity + "," + spec.controllerListener + ":" + spec.controllerSecurity);
         p.putIfAbsent("inter.broker.listener.name", spec.brokerListener);
