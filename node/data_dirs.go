@@ -72,6 +72,7 @@ func (n *Node) openFolders() error {
 		}
 		n.onEnd(func(ending) error { return lock.Close() })
 	}
+	n.excludeOthers(cfg.MetadataDir)
 	if !cfg.Broker {
 		return nil
 	}
@@ -85,6 +86,7 @@ func (n *Node) openFolders() error {
 	})
 	for _, d := range f.logs.AllDirs() {
 		if err := d.Err(); err == nil {
+			n.excludeOthers(d.Path)
 			continue
 		} else if d.Path == cfg.MetadataDir {
 			return directoryError(d.Path, err)
@@ -93,6 +95,22 @@ func (n *Node) openFolders() error {
 	}
 	f.logs.Cordon(cfg.Values.List(prop.CordonedLogDirs))
 	return nil
+}
+
+// excludeOthers protects a directory that Kafka, an earlier release or the operator has created with a wide mode.
+// A file system may have no modes, so an error does not end the start.
+func (n *Node) excludeOthers(dir string) {
+	if n.o.FS != vfs.OS {
+		return
+	}
+	changed, err := vfs.ExcludeOthers(dir)
+	if err != nil {
+		n.log.Warn("Other users of this machine may be able to read the data: restrict the directory or its mount",
+			zap.String("dir", dir), zap.Error(err))
+	} else if changed {
+		n.log.Info("Removed the access of other users to the data; a user who needs it must be in the directory's group",
+			zap.String("dir", dir))
+	}
 }
 
 // ignoresCase reports whether two topics whose names differ only in case would share their folders. A node that is only

@@ -12,7 +12,7 @@ import (
 type directFile struct{ osFile }
 
 func openDirect(name string, flag int) (File, error) {
-	f, err := openFile(name, flag|unix.O_DSYNC, 0o644)
+	f, err := openFile(name, flag|unix.O_DSYNC, fileMode)
 	if err != nil {
 		return nil, err
 	}

@@ -3,7 +3,7 @@
 package vfs
 
 func openDirect(name string, flag int) (File, error) {
-	f, err := openFile(name, flag, 0o644)
+	f, err := openFile(name, flag, fileMode)
 	if err != nil {
 		return nil, err
 	}

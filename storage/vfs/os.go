@@ -14,6 +14,13 @@ var OS = systemFS()
 
 const separator = string(os.PathSeparator)
 
+// The modes of new files and directories. Logs contain records and SCRAM keys, so other users get no access, whatever
+// the umask is. The group may read, because a sidecar or a backup agent often runs as another user.
+const (
+	fileMode = 0o640
+	dirMode  = 0o750
+)
+
 type osFS struct{}
 
 type osFile struct{ *os.File }
@@ -57,7 +64,7 @@ func (f osFile) Forget(off, n int64) error {
 	return nil
 }
 
-// OpenFile opens name. New files have mode 0644, like Kafka's with the usual umask.
+// OpenFile opens name.
 func (osFS) OpenFile(name string, flag int) (File, error) {
 	if flag&Direct != 0 {
 		return openDirect(name, flag&^Direct)
@@ -67,7 +74,7 @@ func (osFS) OpenFile(name string, flag int) (File, error) {
 	if flag == OnlyCached {
 		f, err = openCached(name)
 	} else {
-		f, err = openFile(name, flag, 0o644)
+		f, err = openFile(name, flag, fileMode)
 	}
 	if err != nil {
 		return nil, err
@@ -109,7 +116,7 @@ func (osFS) Rename(oldName, newName string) error {
 }
 
 // MkdirAll creates name and its parents.
-func (osFS) MkdirAll(name string) error { return portable(os.MkdirAll(SystemPath(name), 0o755)) }
+func (osFS) MkdirAll(name string) error { return portable(os.MkdirAll(SystemPath(name), dirMode)) }
 
 // ReadDir lists names in ascending order. A symbolic link to a directory counts as a directory.
 func (osFS) ReadDir(name string) ([]Entry, error) {
@@ -158,7 +165,7 @@ func (osFS) Space(name string) (free, total int64, err error) { return space(nam
 func (osFS) Lock(name string) (io.Closer, error) {
 	var f *os.File
 	err := repeatWhileBusy(shortWait, func() (err error) {
-		f, err = os.OpenFile(SystemPath(name), os.O_RDWR|os.O_CREATE, 0o644)
+		f, err = os.OpenFile(SystemPath(name), os.O_RDWR|os.O_CREATE, fileMode)
 		return portable(err)
 	})
 	if err != nil {
