@@ -44,7 +44,13 @@ export async function startShop() {
   const [brokers, url] = found;
   const gregor = (args, input = "") => execFileSync(program, [...args, "-b", brokers], { input, encoding: "utf8", maxBuffer: 1 << 28, stdio: "pipe" });
   fill(gregor);
-  return { url, gregor, stop };
+  return { url, brokers, gregor, stop };
+}
+
+// startCommand runs `gregor console`, whose address has a token.
+export async function startCommand(brokers) {
+  const { found, stop } = await start(["console", "--listen", "127.0.0.1:0", "-b", brokers], /The console is at (\S+)\n/);
+  return { url: found[0], stop };
 }
 
 // startSecured starts a node with an audit log, and with the user admin, whose password is "admin-secret".

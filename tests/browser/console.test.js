@@ -6,7 +6,7 @@ import { after, before, test } from "node:test";
 import { chromium } from "playwright-core";
 
 import { inspect, openPage } from "./checks.js";
-import { markup, startSecured, startShop } from "./cluster.js";
+import { markup, startCommand, startSecured, startShop } from "./cluster.js";
 
 let shop, browser;
 
@@ -234,3 +234,24 @@ job("see empty pages, and the plan to change replicas", async (page) => {
   await see(page, "gregor topic set-replicas");
   await inspect(page, "change-replicas");
 });
+
+let command;
+
+job("gregor console works below its token, and sends it in no Referer", async (page) => {
+  const { origin, pathname } = new URL(command.url);
+  const referers = [];
+  page.on("request", (r) => referers.push(r.headers().referer ?? ""));
+  await page.goto(command.url);
+  await link(page, "Topics");
+  await link(page, "orders");
+  await link(page, "Records");
+  await see(page, "customer-");
+  await link(page, "Topics");
+  await link(page, "Create topic");
+  await page.getByLabel("Name").fill("with-token");
+  await button(page, "Preview");
+  await button(page, "Create topic");
+  await done(page);
+  assert.deepEqual(referers.filter((r) => r.includes(pathname)), []);
+  assert.equal((await fetch(`${origin}/topics`)).status, 403);
+}, async () => (command = await startCommand(shop.brokers)));

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/rand"
 	"crypto/tls"
 	"encoding/json"
 	"fmt"
@@ -44,8 +45,9 @@ func Command() *cobra.Command {
 		Long: `Serves the web console for any cluster, also for Apache Kafka, until Ctrl+C.
 
 Everybody who opens it acts as the user of the profile or --command-config, so
-only this machine can connect. With --login, each user logs in with their own
-password or token. The file then gives only TLS and the mechanism to try first.`,
+only this machine can connect, and the printed address has a random token.
+With --login, each user logs in with their own password or token instead. The
+file then gives only TLS and the mechanism to try first.`,
 		Example: `  gregor console -b broker:9092
   gregor console --profile prod --read-only --hide-records
   gregor console --profile prod --login --listen :8443 --tls-cert cert.pem --tls-key key.pem`,
@@ -63,7 +65,7 @@ password or token. The file then gives only TLS and the mechanism to try first.`
 	set.StringVar(&f.certificate, "tls-cert", "", "PEM `file` with the certificate chain for HTTPS; a renewed one is used without a restart")
 	set.StringVar(&f.key, "tls-key", "", "PEM `file` with the private key of --tls-cert")
 	set.StringSliceVar(&f.AllowedHosts, "allowed-hosts", nil, "host `names` under which browsers reach the console, comma separated")
-	set.BoolVar(&f.AllowAnonymous, "allow-anonymous", false, "let other machines use the console without --login")
+	set.BoolVar(&f.AllowAnonymous, "allow-anonymous", false, "let anybody use the console without --login or a token in its address, also from other machines")
 	return cmd
 }
 
@@ -125,6 +127,9 @@ func (f *flags) server() (*Server, error) {
 	}
 	if err := checkHosts(f.AllowedHosts); err != nil {
 		return nil, human.Usage("--allowed-hosts: %v", err)
+	}
+	if !f.Logins && !f.AllowAnonymous {
+		s.options.token = rand.Text()
 	}
 	switch {
 	case !s.isLocal() && !f.Logins && !f.AllowAnonymous:

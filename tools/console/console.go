@@ -9,6 +9,7 @@
 //   - Another site may load a page only through a link that the user follows. Browsers mark such requests only for
 //     HTTPS and localhost.
 //   - Against DNS rebinding, the console refuses unknown host names; see allowsHost.
+//   - Against other users of the machine, the address of `gregor console` has a random token; see requireToken.
 //   - Names and records are always shown as text, and contentPolicy allows no inline script.
 //
 // # Connections
@@ -67,6 +68,7 @@ type Options struct {
 	Log    *zap.Logger // nil = none
 
 	known *health.Known // nil = only the bootstrap addresses
+	token string        // the first element of each path; "" = none
 }
 
 // Console is an http.Handler.
@@ -112,7 +114,6 @@ func usesTLS(c dial.Connection) bool {
 }
 
 func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	defer c.recoverPage(w, r)
 	setHeaders(w.Header())
 	if status, text := c.o.refusal(r); status != 0 {
 		http.Error(w, text, status)
@@ -123,6 +124,15 @@ func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
+	if c.o.token != "" {
+		requireToken(c.o.token, w, r, c.route)
+		return
+	}
+	c.route(w, r)
+}
+
+func (c *Console) route(w http.ResponseWriter, r *http.Request) {
+	defer c.recoverPage(w, r)
 	switch p := r.URL.Path; {
 	case strings.HasPrefix(p, "/static/") && path.Clean(p) == p && path.Ext(p) != "": // a file, and not a folder
 		web.Static(w, r)

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"go.uber.org/zap"
+	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/gregorbroker/gregor/protocol/configs"
 )
@@ -70,6 +71,35 @@ func TestHeadersAndStaticFiles(t *testing.T) {
 		if !strings.Contains(got.Get(name), want) {
 			t.Errorf("%s is %q", name, got.Get(name))
 		}
+	}
+}
+
+func TestAddressNeedsItsToken(t *testing.T) {
+	t.Parallel()
+	core, logged := observer.New(zap.DebugLevel)
+	c := newOffline(t, Options{token: "SESAME", Log: zap.New(core)})
+	for _, path := range []string{"/", "/test/quick", "//test/quick", "/SESAM/test/quick", "/SESAMEE/test/quick",
+		"/test/quick?token=SESAME", "/static/../SESAME/test/quick", "/static/console.css"} {
+		if w := c.send(nil, "GET", path); w.Code != http.StatusForbidden || strings.Contains(w.Body.String(), "SESAME") {
+			t.Errorf("%s: %d %s", path, w.Code, w.Body)
+		}
+	}
+	if to := c.send(nil, "GET", "/SESAME").Header().Get("Location"); to != "/SESAME/" {
+		t.Errorf("the printed address leads to %q", to)
+	}
+	w := c.send(nil, "GET", "/SESAME/test/action")
+	if !strings.Contains(w.Body.String(), `action="/SESAME/jobs/`) || w.Header().Get("Referrer-Policy") != "strict-origin" {
+		t.Errorf("%v\n%s", w.Header(), w.Body)
+	}
+	c.send(nil, "GET", "/SESAME/test/bug")
+	if logged.FilterField(zap.String("path", "/test/bug")).Len() != 1 {
+		t.Errorf("the log has %v", logged.All())
+	}
+
+	r, w := httptest.NewRequest("GET", "http://localhost/SESAME", nil), httptest.NewRecorder()
+	r.Header.Set("X-Forwarded-Prefix", "/kafka")
+	if c.ServeHTTP(w, r); w.Header().Get("Location") != "/kafka/SESAME/" {
+		t.Errorf("behind a proxy, the address leads to %q", w.Header().Get("Location"))
 	}
 }
 

@@ -68,7 +68,7 @@ func (s *Server) isLocal() bool { return configs.IsLoopback(s.host()) }
 
 func isWildcard(host string) bool { return host == "" || net.ParseIP(host).IsUnspecified() }
 
-// URL returns the address for a browser on this machine.
+// URL returns the address for a browser on this machine. That of `gregor console` may contain a secret token.
 func (s *Server) URL() string {
 	scheme, host := "http://", s.host()
 	if s.tls != nil {
@@ -77,7 +77,11 @@ func (s *Server) URL() string {
 	if isWildcard(host) {
 		host = "localhost"
 	}
-	return scheme + net.JoinHostPort(host, strconv.Itoa(s.listener.Addr().(*net.TCPAddr).Port))
+	url := scheme + net.JoinHostPort(host, strconv.Itoa(s.listener.Addr().(*net.TCPAddr).Port))
+	if s.options.token != "" {
+		url += "/" + s.options.token
+	}
+	return url
 }
 
 // Warnings returns a line for each unsafe setting.

@@ -286,7 +286,12 @@ func checkCommandWithLogins(t *testing.T, n *securedNode, first *consoleTab) {
 	p.AwaitExit(0)
 
 	p = rig.Launch(t, "console", "--command-config", file, "--listen", "127.0.0.1:0", "-o", "json")
-	newConsoleTab(t, awaitConsole(p), nil).expect("--command-config "+file+"<", "/new-topic", "name", "orders")
+	address := mustGet(url.Parse(awaitConsole(p)))(t)
+	newConsoleTab(t, address.String(), nil).expect("--command-config "+file+"<", "/new-topic", "name", "orders")
+	newConsoleTab(t, "http://"+address.Host, nil).expect("Open the whole address", "/topics")
+	if strings.Contains(p.Stderr.String(), address.Path) {
+		t.Errorf("the log has the token:\n%s", &p.Stderr)
+	}
 	p.Send(syscall.SIGHUP) // a closed terminal
 	if p.AwaitExit(0); !json.Valid([]byte(p.Stdout.String())) {
 		t.Errorf("-o json prints %s", &p.Stdout)

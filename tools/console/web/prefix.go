@@ -31,7 +31,15 @@ func WithPrefix(w http.ResponseWriter, r *http.Request) (http.ResponseWriter, er
 	return w, Invalid("The proxy sends an invalid X-Forwarded-Prefix. Write one path, such as /kafka.")
 }
 
-// Prefix returns the path of WithPrefix, or "".
+// ExtendPrefix returns a response whose prefix is that of w, followed by a path that the console has removed itself.
+func ExtendPrefix(w http.ResponseWriter, path string) http.ResponseWriter {
+	if p, hasPrefix := w.(prefixWriter); hasPrefix {
+		return prefixWriter{p.ResponseWriter, p.prefix + path}
+	}
+	return prefixWriter{w, path}
+}
+
+// Prefix returns the path of WithPrefix and ExtendPrefix, or "".
 func Prefix(w http.ResponseWriter) string {
 	p, _ := w.(prefixWriter)
 	return p.prefix
