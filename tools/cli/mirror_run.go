@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"os"
 	"sync"
 	"time"
 
@@ -82,12 +83,17 @@ func (f *mirrorFlags) run(cmd *cobra.Command, o mirror.Options, metrics string) 
 	}
 	return f.withMirror(cmd, o, func(ctx context.Context, m *mirror.Mirror) error {
 		if metrics != "" {
-			address, stop, err := serveMirrorMetrics(metrics, m)
+			access := newMirrorMetricsAccess(os.Getenv(metricsTokenVariable), m.Source, m.Destination)
+			address, stop, err := serveMirrorMetrics(metrics, m, access)
 			if err != nil {
 				return fmt.Errorf("--metrics: %w", err)
 			}
 			defer stop()
 			o.Notice("Metrics are at http://" + address + "/metrics")
+			if !access.namesTopics {
+				o.Notice("The metrics name no topic, because a cluster has authentication: set " + metricsTokenVariable +
+					", and give that token to Prometheus.")
+			}
 		}
 		m.Run(ctx)
 		return nil
