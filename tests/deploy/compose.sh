@@ -6,6 +6,7 @@
 . "$(dirname "$0")/lib.sh"
 if ! isolated; then
   install_podman
+  install_packages curl
   install_conda compose docker-compose
   command -v keytool >/dev/null || install_packages default-jre-headless
   prepare_image
@@ -77,6 +78,16 @@ check_login() {
   [[ $output != *-secret* ]] || fail 'the log has a password'
 }
 
+# Each port that the node has opened answers a request without credentials with no name.
+check_strangers() {
+  local container=$name-kafka-1 address port
+  address=$(podman inspect -f '{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}' "$container")
+  is 401 curl -s -m 20 --noproxy '*' -o /dev/null -w '%{http_code}' "http://$address:9404/metrics"
+  for port in $(podman exec "$container" netstat -ltn | awk '/LISTEN/ { sub(/.*:/, "", $4); print $4 }'); do
+    names_nothing "$address:$port" 'orders|readers|alice'
+  done
+}
+
 has_three_voters() { [[ $(client quorum | grep -cE ' (leader|follower) ') == 3 ]]; }
 
 check_loss_of_node() {
@@ -104,7 +115,7 @@ check() {
   case $name in
     single) check_manual ;;
     cluster) check_loss_of_node; count=200 ;;
-    *-secure) check_login ;;
+    *-secure) check_login; check_strangers ;;
     *) check_job ;;
   esac
   compose down

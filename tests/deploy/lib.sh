@@ -42,6 +42,13 @@ refuses() {
   [[ $output == *"$1"* ]] || fail "${*:2} did not say '$1': $output"
 }
 
+# names_nothing HOST:PORT EXPRESSION fails if a page of the port matches, with or without TLS. It sends no credentials.
+names_nothing() {
+  local pages
+  pages=$(curl -skL -m 5 --noproxy '*' {http,https}"://$1/"{,metrics,'livez?verbose',readyz,insyncz,debug/pprof/heap,topics,subjects} | tr -d '\0' || true)
+  ! grep -aE "$2" <<<"$pages" || fail "$1 gives a name to a stranger"
+}
+
 # install_packages NAME... installs the Debian packages that are missing.
 install_packages() {
   local name missing=()

@@ -52,7 +52,8 @@ check_mirror
 check_dns_wait
 check_voters
 check_peers
-check_warnings
+check_external_login
+check_metrics_token
 check_recipes
 check_upgrade "$scratch"
 check_dependency "$scratch"

@@ -74,9 +74,9 @@ auth:
   superUsers: [admin] # names of users, or Group:NAME
 
 # A Service for each broker, for clients outside Kubernetes. Broker N has the port firstPort + N.
-# Use it with tls and auth.
 external:
-  enabled: false
+  enabled: false # needs auth.secret, or "listener.name.external.ssl.client.auth: required" in config
+  allowAnonymous: false # true allows it without either: everybody who reaches a Service may then do everything
   type: NodePort # or LoadBalancer
   firstPort: 31090 # each release needs its own ports
   host: "" # the name that brokers advertise; %d is the broker's number. "" is the address of the pod's machine
@@ -140,9 +140,11 @@ prune:
   kinds: [] # users, acls, or settings of the declared topics
   scope: [] # prefixes of names, or ["*"] for all
 
-# To protect /metrics, set this secret, and "gregor.http.ssl.enable: true" in config. The ServiceMonitor uses both.
+# With authentication, requests for the metrics of the nodes and the mirror must send a token. The chart creates it in the
+# Secret NAME-metrics, as the token of a ServiceAccount without a role. "gregor.http.ssl.enable: true" in config adds
+# TLS for the nodes. The ServiceMonitor uses both.
 metrics:
-  secret: "" # a Secret with the key "token", which requests of /metrics must then send. Restart the pods after you change it
+  secret: "" # your own Secret with the key "token", also without authentication. Restart the pods after you change it
 
 serviceMonitor:
   enabled: false # needs the Prometheus Operator. The label job is NAMESPACE/RELEASE

@@ -293,7 +293,7 @@ test_combined() {
   local before
   create_namespace combined
   client=(-b "$node_address:31090,$node_address:31091,$node_address:31092")
-  install 3 $chart --set external.enabled=true,racks.enabled=true
+  install 3 $chart --set external.enabled=true,external.allowAnonymous=true,racks.enabled=true
   is 3 grep -c zone-a <<<"$(brokers)"
   roll
   refused_upgrade 'Invalid value soon' --set 'config.log\.retention\.ms=soon'
@@ -342,8 +342,20 @@ END
   client=(-b "kafka.$namespace.svc.cluster.local:9092" --command-config "$work/$1.properties")
 }
 
+# check_strangers asks each port of each pod without credentials.
+check_strangers() {
+  local address ports port
+  step "$namespace: no port gives a name to a stranger"
+  is 401 scrape http
+  is 200 scrape http --oauth2-bearer "$token"
+  while read -r address ports; do
+    for port in $ports; do names_nothing "$address:$port" 'orders|alice'; done
+  done < <(k get pods --field-selector status.phase=Running \
+    -o jsonpath='{range .items[*]}{.status.podIP} {.spec.containers[*].ports[*].containerPort}{"\n"}{end}')
+}
+
 test_split() {
-  local before
+  local before token
   create_namespace split
   create_authority
   issue_certificate 1
@@ -356,6 +368,8 @@ test_split() {
   await 60 console_shows https 'type="password"' --cacert "$work/ca.crt"
   (log_in alice && refuses AUTHORIZATION_FAILED outside topic create mine)
   (log_in stranger && refuses password outside topic list)
+  token=$(k get secret kafka-metrics -o jsonpath='{.data.token}' | base64 -d)
+  check_strangers
 
   step "$namespace: new certificate"
   before=$(pod_ids)
@@ -369,6 +383,7 @@ test_split() {
   refused_upgrade 'not empty' --set auth.secret=empty
 
   roll
+  is 200 scrape http --oauth2-bearer "$token" # the upgrade has kept the token
   delete_pod kafka-broker-1
   lose_volume kafka-broker-2
   lose_voter kafka-controller-0 1000
@@ -424,7 +439,7 @@ test_small() {
   k wait --for condition=Complete job/kafka-after --timeout 10m >/dev/null
   step "$namespace: a second release, with a load balancer"
   helm install "$(name_of_length 45)" $chart -n "$namespace" "${values[@]}" --timeout 10m \
-    --set external.enabled=true,external.type=LoadBalancer,external.host=kafka-%d.example.com >/dev/null
+    --set external.enabled=true,external.allowAnonymous=true,external.type=LoadBalancer,external.host=kafka-%d.example.com >/dev/null
   for release in kafka "$(name_of_length 45)"; do
     client=(-b "$release.$namespace.svc.cluster.local:9092")
     await 60 outside topic create orders

@@ -41,7 +41,8 @@ END
     --service-cluster-ip-range 10.96.0.0/24 --kubelet-preferred-address-types InternalIP \
     --feature-gates PodTopologyLabelsAdmission=true
   await 300 kubectl get --raw /readyz
-  daemon kube-controller-manager --kubeconfig "$KUBECONFIG" --secure-port 0 --leader-elect=false --node-monitor-grace-period 10m
+  daemon kube-controller-manager --kubeconfig "$KUBECONFIG" --secure-port 0 --leader-elect=false --node-monitor-grace-period 10m \
+    --service-account-private-key-file "$work/api.key"
   daemon kube-scheduler --kubeconfig "$KUBECONFIG" --secure-port 0 --leader-elect=false
   # As in many clusters, a name may have its former address for 30 s.
   cat >"$work/Corefile" <<END

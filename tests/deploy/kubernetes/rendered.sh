@@ -151,7 +151,7 @@ check_mirror() {
   has 'kind("Service") | map(select(.spec.ports[0].name == "metrics")) | length == 1 and
     .[0].spec.selector["app.kubernetes.io/name"] == "gregor-mirror"'
   has 'kind("ServiceMonitor") | map(.spec.endpoints[0] | select(.port == "metrics")) | every(.interval == "15s" and .scheme == null and
-    .authorization == null and [.relabelings[].replacement] == ["default/events-gregor-mirror", "events-mirror", "data"])'
+    .authorization.credentials.name == "scraper" and [.relabelings[].replacement] == ["default/events-gregor-mirror", "events-mirror", "data"])'
 }
 
 check_dns_wait() {
@@ -183,15 +183,35 @@ check_peers() {
   is '' metadata_end_with ''
 }
 
-warnings() {
-  helm install kafka $chart --dry-run=client --set external.enabled=true,external.type=LoadBalancer,external.host=a "$@" |
-    sed -n 's/^WARNING: .* have \([^.]*\).*/\1/p'
+check_external_login() {
+  local values required='ssl\.client\.auth=required' own='config.listener\.name\.external\.'
+  for values in external.allowAnonymous=false tls.secret=a "$own$required" \
+    "tls.secret=a,config.$required,${own}ssl\\.client\\.auth=requested"; do
+    refuses external.allowAnonymous helm template $chart --set "external.enabled=true,$values"
+  done
+  for values in external.allowAnonymous=true tls.secret=a,auth.secret=b "tls.secret=a,$own$required"; do
+    helm template $chart --set "external.enabled=true,$values" >/dev/null
+  done
 }
 
-check_warnings() {
-  is 'no TLS and no login' warnings
-  is 'no login' warnings --set tls.secret=a
-  is '' warnings --set tls.secret=a,auth.secret=b
+check_metrics_token() {
+  local values all=serviceMonitor.enabled=true,mirror.source=a:1,backup.claim=a,controllers.replicas=3,tls.secret=a
+  local mounts='any(.spec.volumes[]; .secret.secretName == "kafka-metrics") and
+    any(.spec.containers[0].volumeMounts[]; .mountPath == "/etc/gregor-metrics")'
+  for values in auth.secret=b 'config.listener\.name\.external\.ssl\.client\.auth=required'; do
+    render $chart --set "$all,$values"
+    # Without data in the Secret, each rendering is the same.
+    has 'kind("Secret") | every(.metadata.name == "kafka-metrics" and .data == null and .stringData == null and
+      .metadata.annotations["kubernetes.io/service-account.name"] == "kafka-metrics")'
+    has 'kind("ServiceAccount") | map(.metadata.name) == ["kafka-metrics"]'
+    has 'kind("StatefulSet") + kind("Deployment") | pods | length == 3 and all('"$mounts"')'
+    has 'kind("Job") | pods | every('"$mounts"' | not)'
+    has 'kind("ServiceMonitor") | length == 2 and all(.spec.endpoints[0].authorization.credentials == {name: "kafka-metrics", key: "token"})'
+  done
+  for values in brokers.replicas=3 auth.secret=b,metrics.secret=own 'auth.secret=b,config.gregor\.http\.allow\.anonymous=true'; do
+    render $chart --set "$all,$values"
+    has 'tojson | contains("kafka-metrics") | not'
+  done
 }
 
 # What Kubernetes refuses to change, and what ties a node to its volume.

@@ -13,7 +13,7 @@
 # The mirror ends if a cluster does not answer at its start, and a pod that crashes can fail `helm install --wait`.
 trap 'kill $! 2>/dev/null; wait; exit' TERM
 while :; do
-  gregor mirror run --source source "$@" &
+  GREGOR_METRICS_TOKEN=$token gregor mirror run --source source "$@" &
   mirror=$!
   while kill -0 $mirror 2>/dev/null && ! login_has_changed; do sleep 5; done
   kill $mirror 2>/dev/null || true # it reads the nodes' password only at its start

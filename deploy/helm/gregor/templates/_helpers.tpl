@@ -56,10 +56,40 @@ affinity: {nodeAffinity: {{ toJson . }}}
 {{- end }}
 {{- end }}
 
-{{- define "gregor.exposureWarning" -}}
-{{- $certificates := and .Values.tls.secret (eq (toString (get .Values.config "listener.name.external.ssl.client.auth")) "required") }}
-{{- if and .Values.external.enabled (not .Values.auth.secret) (not $certificates) -}}
-WARNING: the {{ .Values.external.type }} Services have {{ if not .Values.tls.secret }}no TLS and {{ end }}no login. Everybody who reaches them can read and delete all topics. Install with tls.secret and auth.secret.
+{{/* Is not empty if a listener for clients outside Kubernetes has no authentication. */}}
+{{- define "gregor.isExposed" -}}
+{{- $clientAuth := dig "listener.name.external.ssl.client.auth" (get .Values.config "ssl.client.auth") .Values.config }}
+{{- $certificates := and .Values.tls.secret (eq (toString $clientAuth) "required") }}
+{{- if and .Values.external.enabled (not .Values.auth.secret) (not $certificates) }}true{{ end }}
+{{- end }}
+
+{{/* The name of the Secret of metrics-token.yaml. It is empty if the nodes need no token, or the values give one. */}}
+{{- define "gregor.createdToken" -}}
+{{- $config := .Values.config }}
+{{- $hidesNames := or .Values.auth.secret (get $config "authorizer.class.name") }}
+{{- range $key, $value := $config }}
+{{- if and $.Values.tls.secret (hasSuffix "ssl.client.auth" $key) (eq (toString $value) "required") }}{{ $hidesNames = true }}{{ end }}
+{{- end }}
+{{- $isOpen := get $config "gregor.http.allow.anonymous" | toString | trim | lower | eq "true" }}
+{{- $isGiven := or (.Values.metrics).secret (hasKey $config "gregor.http.metrics.token") }}
+{{- if and $hidesNames (not $isOpen) (not $isGiven) }}{{ include "gregor.name" . }}-metrics{{ end }}
+{{- end }}
+
+{{/*
+The volume and the mount of that Secret, for the pods that serve metrics. The Job "before" could not wait for it.
+With items, a pod starts only when Kubernetes has filled in the key.
+*/}}
+{{- define "gregor.createdTokenVolume" -}}
+{{- with include "gregor.createdToken" . }}- {name: metrics-token, secret: {secretName: {{ . }}, items: [{key: token, path: token}]}}{{ end }}
+{{- end }}
+{{- define "gregor.createdTokenMount" -}}
+{{- if include "gregor.createdToken" . }}- {name: metrics-token, mountPath: /etc/gregor-metrics}{{ end }}
+{{- end }}
+
+{{/* The fields with which an endpoint of a ServiceMonitor sends the token. */}}
+{{- define "gregor.scrapeAuthorization" -}}
+{{- with (.Values.metrics).secret | default (include "gregor.createdToken" .) -}}
+authorization: {credentials: {name: {{ quote . }}, key: token}}
 {{- end }}
 {{- end }}
 

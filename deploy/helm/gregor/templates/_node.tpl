@@ -27,6 +27,7 @@ spec:
   {{- include "gregor.pod" $root | nindent 2 }}
   {{- include "gregor.volumes" $root | nindent 2 }}
     - {name: config, configMap: {name: {{ include "gregor.name" $root }}-config}}
+    {{- with include "gregor.createdTokenVolume" $root }}{{ nindent 4 . }}{{ end }}
   serviceAccountName: {{ include "gregor.serviceAccount" $root | quote }}
   terminationGracePeriodSeconds: 120
   nodeSelector: {{ toJson $pool.nodeSelector }}
@@ -42,6 +43,7 @@ spec:
       args: [--log-format={{ ($root.Values.log).format | default "text" }}, --log-level={{ ($root.Values.log).level | default "info" }}]
       {{- include "gregor.nodeContainer" $root | nindent 6 }}
         - {name: data, mountPath: /var/lib/gregor}
+        {{- with include "gregor.createdTokenMount" $root }}{{ nindent 8 . }}{{ end }}
       resources: {{ toJson $pool.resources }}
       ports:
         - {name: http, containerPort: 9404}

@@ -10,6 +10,9 @@
 {{- if and .Values.external.enabled .Values.external.loadBalancerSourceRanges (ne .Values.external.type "LoadBalancer") }}
 {{- fail "external.loadBalancerSourceRanges does not protect a node port: set external.type to LoadBalancer" }}
 {{- end }}
+{{- if and (include "gregor.isExposed" .) (not .Values.external.allowAnonymous) }}
+{{- fail "everybody who reaches the Services of external.enabled could read and delete all topics: set tls.secret and auth.secret, or external.allowAnonymous=true" }}
+{{- end }}
 {{- if and .Values.acls (not .Values.auth.secret) (not (get .Values.config "authorizer.class.name")) }}
 {{- fail "acls needs auth.secret, which turns on logins and ACLs" }}
 {{- end }}

@@ -33,6 +33,7 @@ spec:
       {{- include "gregor.pod" . | nindent 6 }}
       {{- include "gregor.volumes" $pod | nindent 6 }}
         - {name: config, configMap: {name: {{ $name }}}}
+        {{- with include "gregor.createdTokenVolume" . }}{{ nindent 8 . }}{{ end }}
         {{- with $mirror.secret }}
         - {name: gregor-source, secret: {secretName: {{ quote . }}}}
         {{- end }}
@@ -43,6 +44,7 @@ spec:
           command: [bash, /etc/gregor/mirror.sh]
           args: {{ concat (list "--metrics=:9465") ($mirror.extraArgs | default list) | toJson }}
           {{- include "gregor.nodeContainer" $pod | nindent 10 }}
+            {{- with include "gregor.createdTokenMount" . }}{{ nindent 12 . }}{{ end }}
             {{- if $mirror.secret }}
             - {name: gregor-source, mountPath: /etc/gregor-source}
             {{- end }}
@@ -76,7 +78,7 @@ spec:
   {{- /* A replaced pod continues the series, and so the alerts. */}}
   {{- $instance := dict "action" "replace" "targetLabel" "instance" "replacement" $name }}
   {{- $endpoint := pick (.Values.serviceMonitor.endpoint | default dict) "interval" "scrapeTimeout" "relabelings" "metricRelabelings" }}
-  {{- $_ := set $endpoint "port" "metrics" }}
+  {{- $_ := merge $endpoint (dict "port" "metrics") (include "gregor.scrapeAuthorization" . | fromYaml) }}
   endpoints:
     - {{ set $endpoint "relabelings" (concat (list $job $instance) ($endpoint.relabelings | default list)) | toJson }}
 {{- end }}

@@ -39,9 +39,6 @@ spec:
 {{- range $i := until (int .Values.brokers.replicas) }}
 {{- $port := add $.Values.external.firstPort $i }}
 ---
-{{- with include "gregor.exposureWarning" $ }}
-# {{ . }}
-{{- end }}
 apiVersion: v1
 kind: Service
 metadata:
@@ -74,10 +71,7 @@ metadata:
 spec:
   selector:
     matchLabels: {{- include "gregor.selector" . | nindent 6 }}
-  {{- $endpoint := dict "port" "http" }}
-  {{- with (.Values.metrics).secret }}
-  {{- $_ := set $endpoint "authorization" (dict "credentials" (dict "name" . "key" "token")) }}
-  {{- end }}
+  {{- $endpoint := merge (dict "port" "http") (include "gregor.scrapeAuthorization" . | fromYaml) }}
   {{- if include "gregor.https" . }}
   {{- $_ := set $endpoint "scheme" "https" }}
   {{- /* Prometheus connects to the address of a pod, which is in no certificate. */}}
