@@ -118,7 +118,7 @@ func TestMetricsOfANodeThatRestrictsAccess(t *testing.T) {
 
 		rig.Must(t, srv.Start())
 		change := []kadm.AlterConfig{{Name: "listener.name.plaintext.ssl.client.auth", Value: new("required")}}
-		changed, err := kadm.NewClient(rig.Client(t, srv)).AlterBrokerConfigs(rig.Context(t), change, 1)
+		changed, err := kadm.NewClient(rig.Client(t, srv, loopback.WithTLS(id.Client()))).AlterBrokerConfigs(rig.Context(t), change, 1)
 		rig.Must(t, err)
 		rig.Must(t, changed[0].Err)
 		rig.AwaitAnswer(t, srv, "/metrics", "401")
