@@ -10,20 +10,23 @@ import (
 	"syscall"
 )
 
-// othersBits are the permissions of users who are neither the owner nor in the group.
-const othersBits = 0o007
+// The permissions of users who are neither the owner nor in the group.
+const (
+	othersBits  = 0o007
+	othersWrite = 0o002
+)
 
 // ExcludeOthers removes the access of other users to a directory, and so to all files below it. It reports whether it has
 // changed a mode. The owner and the group keep their permissions.
 //
-// It changes only what this process's user owns. A volume often belongs to root and is open to every uid, and a sticky
-// directory is meant to be shared. Such a directory keeps its mode, and its entries lose the access instead.
+// It changes only what this process's user owns. A directory of another user keeps its mode, and so does one that everybody
+// may write, such as a volume for any uid. Its entries lose the access instead.
 func ExcludeOthers(dir string) (changed bool, _ error) {
 	info, err := os.Stat(dir)
 	if err != nil || info.Mode()&othersBits == 0 {
 		return false, err
 	}
-	if isOwn(info) && info.Mode()&fs.ModeSticky == 0 {
+	if isOwn(info) && info.Mode()&othersWrite == 0 {
 		err = os.Chmod(dir, info.Mode()&^othersBits)
 		return err == nil, err
 	}

@@ -27,7 +27,8 @@ func TestExcludeOthers(t *testing.T) {
 		changes            bool
 	}{
 		{0o755, 0o750, 0o644, true},
-		{0o777, 0o770, 0o644, true},
+		{0o775, 0o770, 0o644, true},
+		{0o777, 0o777, 0o640, true},
 		{0o750, 0o750, 0o644, false},
 		{0o777 | fs.ModeSticky, 0o777 | fs.ModeSticky, 0o640, true},
 	} {
