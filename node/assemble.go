@@ -59,6 +59,7 @@ func (n *Node) assemble() error {
 	if err := n.assembleSecurity(stores, users); err != nil {
 		return err
 	}
+	certs.changed = n.reviews.start
 	certs.readLogins = func() { n.logins.readRevisions(n.o.ReadProperties) }
 	if err := n.refuseSecondRecovery(); err != nil {
 		return err
@@ -69,6 +70,7 @@ func (n *Node) assemble() error {
 	if err := n.assembleRoles(users); err != nil {
 		return err
 	}
+	n.reviews.setServers(n.servers())
 	n.logUnenforced(n.cfg.Values)
 	if n.controllers != nil {
 		handler := n.controller.Handler()
@@ -152,9 +154,9 @@ func (n *Node) assembleRoles(users *scramUsers) error {
 	if err != nil {
 		return err
 	}
-	denials := &denialLog{audit: n.audit, log: n.log}
+	n.denials = &denialLog{audit: n.audit, log: n.log}
 	if access != nil {
-		n.authorizer = &api.Authorizer{Rules: access.rules.Load, Auditor: denials}
+		n.authorizer = &api.Authorizer{Rules: access.rules.Load, Auditor: n.denials}
 	}
 	n.greeter = greeter{n: n, changed: make(chan struct{}, 1)}
 	n.links = forward.NewLinks(forward.Options{Dial: n.dialController, RequestTimeout: ms(v.Int(prop.RequestTimeoutMs)), Logger: n.log.Named(brokerLogger),
@@ -175,11 +177,11 @@ func (n *Node) assembleRoles(users *scramUsers) error {
 	}
 	o := controller.Options{
 		Raft: n.quorumOptions(), Config: v, DiskIgnoresCase: n.folders.ignoresCase(),
-		Publishers: []image.Publisher{users.Publish, n.greeter.publish}, LeaderChanged: n.controllerChanged,
+		Publishers: []image.Publisher{users.Publish, n.reviews.publish, n.greeter.publish}, LeaderChanged: n.controllerChanged,
 		Local:         n.watchRestrictions(n.certificates.publishAfter(publish)),
 		BootstrapPath: filepath.Join(n.cfg.MetadataDir, format.BootstrapFile),
 		Incarnation:   incarnation, Endpoints: endpoints(n.cfg.ControllerAdvertised),
-		Loggers: n.o.Log.levels, Active: n.links.Reports, Probe: n.o.Dial, AskBroker: n.askBroker, Denied: denials.warnIfNode,
+		Loggers: n.o.Log.levels, Active: n.links.Reports, Probe: n.o.Dial, AskBroker: n.askBroker, Denied: n.denials.deniedByController,
 	}
 	if n.audit != nil {
 		o.Auditor = n.audit

@@ -23,10 +23,11 @@ import (
 )
 
 // listenerLogins has the SASL settings of the node's listeners and of its connections to other nodes.
-// After a configuration change, new logins use the new settings.
+// After a configuration change, new logins use the new settings, and open connections are reviewed.
 type listenerLogins struct {
 	node    *config.Node
 	log     *zap.Logger
+	changed func() // called after the SASL properties have changed
 	current atomic.Pointer[loginSettings]
 	refused atomic.Bool // the last reload has failed
 	// isFileOutdated means that a login in the node's file has a lower revision than the one in use.
@@ -51,8 +52,9 @@ type loginSettings struct {
 
 // newListenerLogins creates the SASL settings of the node's own listeners, and of the listeners of other nodes to
 // which it connects.
-func newListenerLogins(cfg *config.Node, b *login.Builder) (*listenerLogins, error) {
-	l := &listenerLogins{node: cfg, log: b.Logger, builder: b, values: cfg.Values, revised: map[string]string{}}
+func newListenerLogins(cfg *config.Node, b *login.Builder, changed func()) (*listenerLogins, error) {
+	l := &listenerLogins{node: cfg, log: b.Logger, builder: b, values: cfg.Values, revised: map[string]string{},
+		changed: changed}
 	first, err := l.create(cfg.Values, keysWait)
 	if err != nil {
 		return nil, err
@@ -172,6 +174,9 @@ func (l *listenerLogins) rebuild() {
 		}
 	}
 	l.use(next)
+	if !maps.Equal(now.props, next.props) {
+		l.changed()
+	}
 }
 
 // use makes new logins use the given settings.

@@ -113,6 +113,8 @@ type Node struct {
 	certificates    *certificates
 	restrictions    restrictions
 	logins          *listenerLogins
+	reviews         credentialReviews
+	denials         *denialLog
 	security        securities
 	audit           *audit.Log           // nil without gregor.audit.log.file
 	callCounts      []monitor.CallCounts // of each role

@@ -73,6 +73,7 @@ func (n *Node) serveRegistry() {
 	errorLog, _ := zap.NewStdLogAt(n.log, zap.DebugLevel) // the level is valid
 	server := &http.Server{Handler: rest.New(o), ConnContext: identifyStream, ErrorLog: errorLog, MaxHeaderBytes: 32 << 10,
 		ReadHeaderTimeout: 10 * time.Second, ReadTimeout: time.Minute, WriteTimeout: 2 * time.Minute, IdleTimeout: 30 * time.Second}
+	server.ConnState = n.listeners.server.WatchHTTP(config.RegistryListener, o.Security)
 	o.Store.Start()
 	n.log.Info("Schema registry", zap.String("url", n.RegistryURL()), zap.String("users_of", n.cfg.Registry.Listener.Name))
 	n.background(func(context.Context) {
@@ -112,10 +113,12 @@ func (n *Node) registryOptions() rest.Options {
 		Security: new(*n.security[n.cfg.Registry.Listener.Name]), Rules: func() *authz.Rules { return nil }, Now: n.clock.Now, Logger: n.log}
 	if own := n.certificates.registry; own != nil {
 		o.Security.ServerTLS, o.Security.Identify = own.Server, own.Identify
+		o.Security.CheckRevoked = own.CheckRevoked
 	}
 	if n.authorizer != nil {
 		o.Rules = n.authorizer.Rules
 	}
+	o.Denied = n.denials.logUnaudited
 	if n.audit != nil {
 		o.Auditor = registryAuditor{n.audit}
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/gregorbroker/gregor/internal/bubble"
 	"github.com/gregorbroker/gregor/node/monitor"
 	"github.com/gregorbroker/gregor/protocol/configs"
+	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/protocol/security/tlsconfig"
 )
@@ -34,6 +35,7 @@ type certificates struct {
 	httpPort      func() *tls.Config  // nil if the HTTP port has no TLS
 	registry      *tlsconfig.Listener // nil unless the schema registry has its own stores
 	readLogins    func()              // runs whenever the files are checked
+	changed       func()              // runs after a listener has got new stores or revocation lists
 	wake          chan struct{}       // has an element if the files must be read again
 	reloading     bubble.Mutex        // held while files are read; only reload() waits for it
 	listProblems  map[string][]string // the logged lines about each listener's revocation lists; guarded by reloading
@@ -144,8 +146,12 @@ func (c *certificates) reload() {
 	defer c.reloading.Unlock()
 	listeners, v := c.present()
 	for _, l := range listeners {
+		before := l.Server()
 		listErr := c.reloadRevocations(l, v)
 		changed, err := l.ReloadStores(v)
+		if l.Server() != before {
+			c.reviewConnections()
+		}
 		if c.recordResult(l.Name, errors.Join(listErr, err)) && err != nil {
 			c.log.Error("Cannot use the new certificates; the current ones remain in use until they expire",
 				zap.Error(err), zap.Time("expire", l.Expires()))
@@ -160,6 +166,13 @@ func (c *certificates) reload() {
 		}
 	}
 	c.readLogins()
+}
+
+// reviewConnections also has the files read again before the review closes a connection, because they may have been
+// incomplete.
+func (c *certificates) reviewConnections() {
+	c.changed()
+	time.AfterFunc(conn.RevocationGrace*2/3, c.readAgain)
 }
 
 // reloadRevocations reads a listener's revocation lists again. It logs each problem once, also if only the time has

@@ -51,6 +51,18 @@ func storedCredential(img *image.Image, mechanism, name string) (sasl.Credential
 	return sasl.Credential{Salt: c.Salt, StoredKey: c.StoredKey, ServerKey: c.ServerKey, Iterations: int(c.Iterations)}, true
 }
 
+// TokenExpiry implements sasl.ScramUsers.
+func (u *scramUsers) TokenExpiry(id string) int64 {
+	img := u.current.Load()
+	if img == nil {
+		return 0
+	}
+	if t := img.Tokens.Get(id); t != nil {
+		return t.ExpiryTime
+	}
+	return 0
+}
+
 // Token implements sasl.ScramUsers. Connections time their sessions with the system clock, so the expiry in the result
 // is `now` plus the time that the token has left.
 func (u *scramUsers) Token(mechanism, id string, now int64) (sasl.Credential, sasl.Identity, bool) {

@@ -25,8 +25,9 @@ func usesTLS(protocol string) bool { return strings.HasSuffix(protocol, "SSL") }
 // assembleSecurity creates the logins, and combines them with the certificates of each listener.
 func (n *Node) assembleSecurity(stores map[string]listenerStores, users *scramUsers) (err error) {
 	// The cluster id is used as DecoySalt, because clients do not know it before they log in.
-	builder := &login.Builder{Users: users, DecoySalt: n.folders.meta.ClusterID, Logger: n.log}
-	if n.logins, err = newListenerLogins(n.cfg, builder); err != nil {
+	builder := &login.Builder{Users: users, DecoySalt: n.folders.meta.ClusterID, Logger: n.log,
+		NodeListeners: append([]string{n.cfg.InterBroker}, n.cfg.ControllerNames...)}
+	if n.logins, err = newListenerLogins(n.cfg, builder, n.reviews.start); err != nil {
 		builder.Close()
 		return err
 	}
@@ -43,6 +44,7 @@ func (n *Node) securityOf(listener string, stores listenerStores) *conn.Security
 	s.ForNodes = listener == n.cfg.InterBroker || slices.Contains(n.cfg.ControllerNames, listener)
 	if l := stores.tls; l != nil {
 		s.ServerTLS, s.ClientTLS, s.KernelTLS = l.Server, l.Client, stores.kernelTLS
+		s.CheckRevoked = l.CheckRevoked
 		if !usesSASL(stores.protocol) { // with SASL, the client is identified by its login, not by its certificate
 			s.Identify = l.Identify
 		}

@@ -65,7 +65,7 @@ func (m *metadata) handle(c *conn.Call, r *kmsg.MetadataRequest) {
 		return
 	}
 	w := newMetadataWriter(r.Version, v, withOps, &a)
-	w.countError = c.CountError
+	w.call = c
 	c.DropBody()
 	w.b = frame.AppendResponseHeader(nil, apikey.Metadata, r.Version, c.Header.CorrelationID)
 	w.brokers(m.cluster.ID)

@@ -8,7 +8,6 @@ import (
 	"github.com/gregorbroker/gregor/controller/authz"
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/protocol/conn"
-	"github.com/gregorbroker/gregor/protocol/conn/usage"
 	"github.com/gregorbroker/gregor/protocol/frame"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -44,10 +43,10 @@ type RequestAuditor interface {
 type access struct {
 	rules   *authz.Rules
 	client  authz.Client
-	header  *frame.Header
+	call    *conn.Call
 	auditor Auditor
-	usage   *usage.Meter // gets the denied names; it may be nil
-	counts  *Authorizer  // counts the decisions; nil = they are not counted
+	isNamed bool        // the usage and the log of the client get the denied names
+	counts  *Authorizer // counts the decisions; nil = they are not counted
 	// granted gets the operations that the client may perform. It is nil unless the audit log needs them.
 	granted *[]authz.Grant
 }
@@ -63,8 +62,7 @@ func (z *Authorizer) of(c *conn.Call) access {
 	if c.Conn.IsTrusted() {
 		return access{}
 	}
-	return access{rules: z.Rules(), client: ClientOf(c), header: &c.Header, auditor: z.Auditor, counts: z,
-		usage: &c.Conn.Usage}
+	return access{rules: z.Rules(), client: ClientOf(c), call: c, auditor: z.Auditor, counts: z, isNamed: true}
 }
 
 // describes returns a function that reports whether the client of a request may describe a topic. The
@@ -113,14 +111,15 @@ func (a *access) allows(op kmsg.ACLOperation, t kmsg.ACLResourceType, name strin
 		a.rules.Collect(a.granted, &a.client, op, t, name, by)
 	}
 	if !allowed && a.auditor != nil {
-		a.auditor.Denied(&a.client, a.header, op, t, name, by)
+		a.auditor.Denied(&a.client, &a.call.Header, op, t, name, by)
 	}
-	if !allowed && a.usage != nil {
+	if !allowed && a.isNamed {
+		a.call.NameObject(deniedBy(t).Code, conn.DeniedObject(op, t, name))
 		switch t {
 		case kmsg.ACLResourceTypeTopic:
-			a.usage.NameRefusal(deniedBy(t).Code, name, "")
+			a.call.Conn.Usage.NameRefusal(deniedBy(t).Code, name, "")
 		case kmsg.ACLResourceTypeGroup:
-			a.usage.NameRefusal(deniedBy(t).Code, "", name)
+			a.call.Conn.Usage.NameRefusal(deniedBy(t).Code, "", name)
 		}
 	}
 	return allowed
@@ -130,7 +129,7 @@ func (a *access) allows(op kmsg.ACLOperation, t kmsg.ACLResourceType, name strin
 // failed check, so that the failure is not recorded in the audit log.
 func (a access) quiet() *access {
 	a.auditor = nil
-	a.usage = nil
+	a.isNamed = false
 	return &a
 }
 

@@ -4,6 +4,8 @@ import (
 	"slices"
 
 	"github.com/gregorbroker/gregor/controller/image"
+	"github.com/gregorbroker/gregor/protocol/conn"
+	"github.com/gregorbroker/gregor/protocol/conn/refusal"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -32,8 +34,8 @@ type metadataWriter struct {
 	view     *view
 	withOps  bool // the response has the authorized operations on topics
 	access   *access
-	// countError is called for each denied or missing topic. A list of all topics has none.
-	countError func(code int16)
+	// call counts the error of each denied or missing topic. A list of all topics has none.
+	call *conn.Call
 }
 
 func newMetadataWriter(version int16, v *view, withOps bool, a *access) *metadataWriter {
@@ -181,14 +183,17 @@ func (w *metadataWriter) visibleTopics(img *image.Image) {
 
 // denied adds a refused topic to the response. The client may not describe or create this topic.
 func (w *metadataWriter) denied(name *string, id ids.TopicID) {
-	w.countError(kerr.TopicAuthorizationFailed.Code)
+	w.call.CountError(kerr.TopicAuthorizationFailed.Code)
 	w.topicHead(kerr.TopicAuthorizationFailed.Code, name, id, false, 0)
 	w.topicTail(noOperations)
 }
 
 // missing adds a topic to the response, with an error code and without partitions.
 func (w *metadataWriter) missing(code int16, name *string, id ids.TopicID) {
-	w.countError(code)
+	w.call.CountError(code)
+	if name != nil {
+		w.call.NameObject(code, refusal.Object{Kind: refusal.Topic, Name: *name})
+	}
 	w.topicHead(code, name, id, name != nil && image.IsInternalTopic(*name), 0)
 	if name == nil { // the client has sent an unknown topic id; the response is the same as in Kafka
 		w.topicTail(noOperations)

@@ -51,7 +51,11 @@ func (f *fetchCall) reply(interim bool) (open bool) {
 		return false
 	}
 	for i := range f.reads {
-		f.c.CountError(f.reads[i].code)
+		r := &f.reads[i]
+		f.c.CountError(r.code)
+		if r.code == kerr.OffsetOutOfRange.Code && r.part != nil {
+			f.c.NameObject(r.code, partitionOf(r))
+		}
 	}
 	include := make([]bool, len(f.reads))
 	id, err := f.session.Reply(f.sessionResults(), include)
@@ -84,6 +88,10 @@ func (f *fetchCall) reply(interim bool) (open bool) {
 	return interim
 }
 
+func partitionOf(r *read) refusal.Object {
+	return refusal.Object{Kind: refusal.Partition, Name: r.part.TP().String()}
+}
+
 // explainDeletedOffset records that a consumer has missed records. Once the consumer has reset its offset, nothing
 // else shows the loss.
 func (f *fetchCall) explainDeletedOffset(r *read) {
@@ -93,7 +101,7 @@ func (f *fetchCall) explainDeletedOffset(r *read) {
 	from, start := r.options.From, r.res.LogStart
 	// Applications ask for offset 0 to get whatever is left, and a single offset may be a transaction marker.
 	if from > 0 && start-from > 1 {
-		f.c.ExplainError(&refusal.Error{Reason: refusal.OffsetDeleted, Partition: r.part.TP().String(),
+		f.c.ExplainError(&refusal.Error{Reason: refusal.OffsetDeleted, Object: partitionOf(r),
 			Err: fmt.Errorf("offsets %d to %d are deleted", from, start-1)})
 	}
 }

@@ -27,7 +27,9 @@ import (
 // reply sends the results.
 func (f *shareFetchCall) reply() {
 	for i := range f.parts {
-		if p := &f.parts[i]; p.replica != nil && p.fetches && !errors.Is(p.err, kerr.TopicAuthorizationFailed) {
+		if p := &f.parts[i]; errors.Is(p.err, kerr.TopicAuthorizationFailed) {
+			f.c.CountError(kerr.TopicAuthorizationFailed.Code)
+		} else if p.replica != nil && p.fetches {
 			p.replica.CountFetch(p.size(), nil, errors.Is(p.err, partlog.ErrCorrupt)) // the other errors are routine, or concern the group's state
 			f.c.Conn.Usage.Transferred(f.c.Received, p.replica.TP().Topic, 0, p.size())
 		}

@@ -92,7 +92,7 @@ func (r *request) decide(op kmsg.ACLOperation, t kmsg.ACLResourceType, name stri
 func (r *request) allows(op kmsg.ACLOperation, t kmsg.ACLResourceType, name string) bool {
 	allowed, by := r.decide(op, t, name)
 	if !allowed && r.denied != nil {
-		r.denied(&r.client, &r.header, op)
+		r.denied(&r.client, &r.header, op, t, name)
 	}
 	if !allowed && r.auditor != nil {
 		r.auditor.Denied(&r.client, &r.header, op, t, name, by)

@@ -59,8 +59,8 @@ type HeartbeatMonitor interface {
 	RecordHeartbeat(l liveness.Connection, id ids.NodeID, epoch int64)
 }
 
-// DeniedFunc is called for each operation that the authorizer refuses.
-type DeniedFunc func(*authz.Client, *frame.Header, kmsg.ACLOperation)
+// DeniedFunc is called for each operation that the authorizer refuses, with the name of the resource.
+type DeniedFunc func(*authz.Client, *frame.Header, kmsg.ACLOperation, kmsg.ACLResourceType, string)
 
 // Parts holds what the handlers need.
 type Parts struct {

@@ -111,6 +111,21 @@ func RemoveExpiredTokens(e *Env) (d Decision, more bool) {
 	return d, more
 }
 
+// removeTokensOf returns the records that delete the tokens of the owners.
+func (e *Env) removeTokensOf(owners map[string]bool) []records.Versioned {
+	if len(owners) == 0 {
+		return nil
+	}
+	var d Decision
+	e.Image.Tokens.Each(func(t *image.Token) bool {
+		if owners[t.Owner] {
+			d.add(&records.RemoveDelegationTokenRecord{TokenID: t.ID}, 0)
+		}
+		return true
+	})
+	return d.Records
+}
+
 func (e *Env) tokenSecret() string { return string(e.Config.Secret(prop.DelegationTokenSecretKey)) }
 
 func (e *Env) hasTokens() bool { return e.Config.IsSet(prop.DelegationTokenSecretKey) }

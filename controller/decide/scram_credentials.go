@@ -10,6 +10,7 @@ import (
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/controller/records"
 	"github.com/gregorbroker/gregor/protocol/extensions"
+	"github.com/gregorbroker/gregor/protocol/security/principal"
 	"github.com/gregorbroker/gregor/protocol/security/sasl"
 )
 
@@ -21,7 +22,7 @@ type scramAlteration struct {
 }
 
 // AlterUserSCRAMCredentials sets and deletes SCRAM credentials (KIP-554). A user that occurs twice in
-// the request is not changed.
+// the request is not changed. Unlike in Kafka, the delegation tokens of a user are deleted with its last credential.
 func AlterUserSCRAMCredentials(e *Env, req *kmsg.AlterUserSCRAMCredentialsRequest) (Decision, error) {
 	resp := req.ResponseKind().(*kmsg.AlterUserSCRAMCredentialsResponse)
 	d := Decision{Atomic: true, Reply: resp}
@@ -65,7 +66,27 @@ func AlterUserSCRAMCredentials(e *Env, req *kmsg.AlterUserSCRAMCredentialsReques
 		}
 		answer(a.user, first[a.user])
 	}
+	if tokens := e.removeTokensOf(e.deletedUsers(d.Records)); len(tokens) > 0 {
+		// A user must not be able to prevent its deletion with many tokens. The tokens come first, so that a repeated
+		// request finds the user, and removes the rest.
+		d.Records = append(tokens, d.Records...)
+		d.Atomic = len(d.Records) <= MaxRecords
+	}
 	return d, nil
+}
+
+var otherMechanism = map[int8]int8{image.ScramSHA256: image.ScramSHA512, image.ScramSHA512: image.ScramSHA256}
+
+// deletedUsers returns the principals of the users whose last credential the records remove.
+func (e *Env) deletedUsers(list []records.Versioned) map[string]bool {
+	deleted := map[string]bool{}
+	for _, v := range list {
+		r, isRemoval := v.Record.(*records.RemoveUserScramCredentialRecord)
+		if isRemoval && e.Image.Scram.Get(otherMechanism[r.Mechanism], r.Name) == nil {
+			deleted[principal.User+":"+r.Name] = true
+		}
+	}
+	return deleted
 }
 
 func (e *Env) checkScram(a *scramAlteration) *Error {

@@ -42,8 +42,10 @@ func NewExporter(e *jmx.Exporter, sources []Source, log *zap.Logger) *Server {
 		}
 	}
 	errorLog, _ := zap.NewStdLogAt(log, zap.DebugLevel) // each probe of a port with TLS is a failed handshake
-	return &Server{http: http.Server{Handler: http.HandlerFunc(handle), ReadHeaderTimeout: headerTimeout,
+	s := &Server{http: http.Server{Handler: http.HandlerFunc(handle), ReadHeaderTimeout: headerTimeout,
 		ErrorLog: errorLog}}
+	s.http.SetKeepAlivesEnabled(e.TLS == nil) // as in Serve
+	return s
 }
 
 // write runs to its end even if the client leaves, because rates and matches forget the beans that a scrape lacks.

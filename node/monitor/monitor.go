@@ -100,6 +100,7 @@ func passes(check func(context.Context) error) http.HandlerFunc {
 func (s *Server) Serve(l net.Listener) error {
 	if s.tls != nil {
 		l = optionalTLS{l, s.tls}
+		s.http.SetKeepAlivesEnabled(false) // each request needs a handshake, so no revoked certificate stays in use
 	}
 	if err := s.http.Serve(l); !errors.Is(err, http.ErrServerClosed) {
 		return err

@@ -35,8 +35,10 @@ const (
 	NextRequest Event = iota
 	// Closed: the connection has ended, so that no reply can be sent.
 	Closed
-	// ShuttingDown: the server stops, and waits for held calls.
+	// ShuttingDown: the server stops or closes this connection, and waits for held calls.
 	ShuttingDown
+	// SessionEnded: the client must authenticate again before it gets anything newer.
+	SessionEnded
 )
 
 // Call is a request and its reply. It must be finished by exactly one call of Reply, ReplyLater,
@@ -52,12 +54,13 @@ type Call struct {
 	// count for any quota.
 	Exempt bool
 
-	started   time.Time     // when the handler was called, plus its wait in AwaitTurn; zero for the requests of a login
-	worked    atomic.Int64  // time in ns that the handler took, if it returned before the call was finished
-	replied   time.Time     // when the call was finished
-	pause     time.Duration // see Throttle
-	failed    bool          // the response has an error code
-	errorCode int16         // the last of these codes
+	started   time.Time                   // when the handler was called, plus its wait in AwaitTurn; zero for the requests of a login
+	worked    atomic.Int64                // time in ns that the handler took, if it returned before the call was finished
+	replied   time.Time                   // when the call was finished
+	pause     time.Duration               // see Throttle
+	failed    bool                        // the response has an error code
+	errorCode int16                       // the last of these codes
+	object    atomic.Pointer[namedObject] // see NameObject
 
 	bodySize int // len(Body), also after DropBody
 

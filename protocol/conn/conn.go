@@ -16,6 +16,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/conn/usage"
 	"github.com/gregorbroker/gregor/protocol/frame"
 	"github.com/gregorbroker/gregor/protocol/security/principal"
+	"github.com/gregorbroker/gregor/protocol/security/sasl"
 )
 
 // Limits of a connection's queue. When one of these limits is reached, the reader stops reading
@@ -43,6 +44,7 @@ type Conn struct {
 	// uses. Without TLS, tls and transport are nil.
 	tls       *tls.Conn
 	transport *tlsTransport
+	tlsConfig *tls.Config // the result of Security.ServerTLS; nil after the handshake
 	in        input
 	out       output
 	header    frame.Header // header of the last request; only the reader uses it
@@ -59,7 +61,10 @@ type Conn struct {
 	authenticated atomic.Bool
 	loginDue      int64                               // when the connection becomes slow if it is not authenticated, in ns since epoch
 	who           atomic.Pointer[principal.Principal] // nil: anonymous
-	password      atomic.Uint64                       // the sasl.PasswordID of the last login
+	identity      atomic.Pointer[sasl.Identity]       // of the last login with SASL; nil before
+	certificate   atomic.Pointer[clientCertificate]   // nil if the client has presented none
+	isRevoked     atomic.Bool                         // the connection is being closed, and the reason is recorded
+	sessionEnd    sessionEnd
 	act           activity
 	unread        atomic.Int64               // the bytes that unreadReplies counts for this connection
 	unreadOwner   atomic.Pointer[fair.Owner] // of the last such reply
@@ -85,7 +90,7 @@ type Conn struct {
 	// closing is true after a call was finished in a way that closes the connection. No more requests are
 	// read.
 	closing  bool
-	draining bool // the server shuts down; no more requests are read
+	draining bool // the server shuts down, or the client is revoked; no more requests are read
 	// halfClosed is true when the client will send nothing more. The client may still read, so its
 	// requests are answered, as in Kafka. When halfClosed is set, the functions that Call.Notify has
 	// registered are called.
@@ -137,6 +142,7 @@ func (c *Conn) serve() {
 	}
 	c.drain()
 	c.end(err)
+	c.setSessionEnd(time.Time{})
 	c.Usage.Close(time.Now())
 }
 
@@ -418,6 +424,8 @@ func (c *Conn) watch(call *Call, f func(Event)) {
 		ev = Closed
 	case c.draining:
 		ev = ShuttingDown
+	case c.sessionEnd.isReached():
+		ev = SessionEnded
 	case c.waiting && call == c.queue[len(c.queue)-1]:
 		ev = NextRequest
 	default:

@@ -133,8 +133,10 @@ func (c *Conn) stepLogin(call *Call, message []byte) (answer []byte, session tim
 	answer, done, session, err := c.login.Step(message, call.Received)
 	if done {
 		c.login.withoutRequests = false
-		c.SetPrincipal(c.login.Principal())
-		c.password.Store(uint64(c.login.Password()))
+		c.SetPrincipal(c.login.Identity().Principal)
+		c.identity.Store(c.login.Identity())
+		c.setSessionEnd(c.login.End())
+		review(c) // the exchange may have read its credential before the last review
 		c.SetAuthenticated()
 		c.reportLogin(c.login.Mechanism(), nil)
 	}

@@ -21,9 +21,9 @@ func (s *Server) PasswordLogins() map[PasswordLogin]bool {
 	s.mu.Unlock()
 	logins := map[PasswordLogin]bool{}
 	for _, c := range conns {
-		if password := sasl.PasswordID(c.password.Load()); password != 0 {
+		if who := c.identity.Load(); who != nil && who.Password != 0 {
 			client := usage.Key{User: c.Principal().Name, ClientID: c.Usage.Names().ClientID, Address: addrOf(c.nc).String()}
-			logins[PasswordLogin{client, password}] = true
+			logins[PasswordLogin{client, who.Password}] = true
 		}
 	}
 	return logins

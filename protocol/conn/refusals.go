@@ -13,7 +13,6 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/conn/refusal"
 	"github.com/gregorbroker/gregor/protocol/conn/usage"
-	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/frame"
 	"github.com/gregorbroker/gregor/protocol/security/principal"
 )
@@ -31,7 +30,8 @@ func (s *Server) refuse(ln *listener, peer net.Addr, client usage.Key, err error
 	if client.User == principal.Anonymous.Name {
 		client.User = ""
 	}
-	event := refusal.Event{Reason: cause.Reason, Listener: ln.name, Client: client, Error: shortened(err.Error())}
+	event := refusal.Event{Reason: cause.Reason, Listener: ln.name, Client: client, Error: shortened(err.Error()),
+		Object: cause.Object}
 	isLogged, omitted := s.refusals.Add(event, time.Now())
 	if !isLogged {
 		return
@@ -40,11 +40,12 @@ func (s *Server) refuse(ln *listener, peer net.Addr, client usage.Key, err error
 	if peer != nil {
 		fields = append(fields, zap.Stringer("peer", peer))
 	}
-	for _, f := range [][2]string{{"user", client.User}, {"client_id", client.ClientID}, {"partition", cause.Partition}, {"error", event.Error}} {
+	for _, f := range [][2]string{{"user", client.User}, {"client_id", client.ClientID}, {"error", event.Error}} {
 		if f[1] != "" {
 			fields = append(fields, zap.String(f[0], f[1]))
 		}
 	}
+	fields = append(fields, cause.Object.Fields()...)
 	if unsupported, ok := errors.AsType[*unsupportedError](err); ok {
 		fields = append(fields, unsupported.fields()...)
 	}
@@ -58,7 +59,7 @@ func (c *Conn) refuse(err error) { c.srv.refuse(c.ln, c.RemoteAddr(), c.Usage.Na
 
 // recordError records why a connection ends or waits, unless the client has left or the listener closes.
 func (c *Conn) recordError(err error) {
-	if !isDisconnect(err) && !c.srv.isClosing(c.ln) {
+	if !isDisconnect(err) && !c.isRevoked.Load() && !c.srv.isClosing(c.ln) {
 		c.refuse(err)
 	}
 }
@@ -98,7 +99,7 @@ func (c *Call) isRejected() bool {
 	if !c.failed || c.closeConn || c.Exempt {
 		return false
 	}
-	return c.err != nil || usage.FixOf(extensions.Refusal{Key: int16(c.Header.Key), Code: c.errorCode}) != ""
+	return c.err != nil || c.rejects(c.errorCode)
 }
 
 // DoctorClientID is the client id of gregor doctor.
@@ -111,6 +112,7 @@ func (c *Call) recordRejection() {
 	case c.err != nil:
 		c.Conn.refuse(c.err)
 	default:
-		c.Conn.refuse(refusal.Rejected.Wrap(fmt.Errorf("%v: %s", c.Header.Key, kerr.TypedErrorForCode(c.errorCode).Message)))
+		err := fmt.Errorf("%v: %s", c.Header.Key, kerr.TypedErrorForCode(c.errorCode).Message)
+		c.Conn.refuse(&refusal.Error{Reason: refusal.Rejected, Err: err, Object: c.rejectedObject()})
 	}
 }

@@ -57,6 +57,9 @@ func (c *Call) countErrors(resp kmsg.Response) {
 	if k := int(c.Header.Key); k >= 0 && k < len(all) {
 		if v := reflect.ValueOf(resp); v.Type() == all[k].response {
 			c.countErrorsIn(v.Elem(), all[k].fields)
+			if c.failed && c.rejects(c.errorCode) {
+				c.nameObjectIn(v.Elem(), all[k].fields)
+			}
 		}
 	}
 }

@@ -28,6 +28,9 @@ type Security struct {
 	// Identify returns the principal for the first certificate of a client. The field Identify is nil if
 	// certificates do not identify clients, as with SASL_SSL.
 	Identify func(*x509.Certificate) (principal.Principal, error)
+	// CheckRevoked returns an error if the chain of a connected client is revoked. It is called only after the result
+	// of ServerTLS has changed, and may be nil.
+	CheckRevoked func([]*x509.Certificate) error
 	// Sasl returns the mechanisms with which clients must log in; nil = they need no login.
 	Sasl func() *sasl.Server
 	// LoginDone is called after each successful or failed login of a client, by the goroutine that reads
@@ -172,7 +175,19 @@ func (c *Conn) handshake() error {
 	if draining { // the server is shutting down: SetDeadline may have removed the deadline that stops the reader
 		return errClosing
 	}
+	c.keepCertificate()
 	return c.identify()
+}
+
+// keepCertificate stores the client's certificate for later reviews.
+func (c *Conn) keepCertificate() {
+	if chain := c.tls.ConnectionState().PeerCertificates; len(chain) > 0 {
+		certificate := &clientCertificate{chain: chain}
+		certificate.acceptedBy.Store(c.tlsConfig)
+		c.certificate.Store(certificate)
+		review(c) // a review during the handshake has missed it
+	}
+	c.tlsConfig = nil
 }
 
 func (c *Conn) identify() error {

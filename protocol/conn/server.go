@@ -97,6 +97,7 @@ type Server struct {
 	kernelTLSError atomic.Pointer[error] // the first one
 
 	refusals      refusal.Table
+	isReviewDue   atomic.Bool // see ReviewCredentials
 	ownerWarnings LogLimit
 	slowAfter     time.Duration // see Options
 	maxSlow       int
@@ -105,6 +106,7 @@ type Server struct {
 	mu         sync.Mutex
 	listeners  []*listener
 	conns      map[*Conn]struct{}
+	httpConns  map[*tls.Conn]*httpConn
 	limits     Limits
 	remote     int                          // open network connections; connections within the process are not counted
 	perAddress map[netip.Addr]addressCounts // open network connections by the client's address
@@ -132,7 +134,8 @@ func NewServer(o Options) *Server {
 	s := &Server{log: o.Logger, requestLog: o.Logger.Named(RequestLogger), budget: newBudget(o.RequestBytes), countAllocated: o.CountAllocated, requests: newRequestTable(),
 		slowAfter: o.SlowAfter, maxSlow: o.MaxSlow, maxSlowBytes: o.MaxSlowBytes,
 		limits: *o.Limits, conns: map[*Conn]struct{}{}, perAddress: map[netip.Addr]addressCounts{},
-		broken: o.Broken, usage: usage.NewTable(time.Now()), wake: make(chan struct{}, 1)}
+		broken: o.Broken, usage: usage.NewTable(time.Now()), wake: make(chan struct{}, 1),
+		httpConns: map[*tls.Conn]*httpConn{}}
 	s.replies.setLimit(o.ReplyBytes)
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s
@@ -267,6 +270,7 @@ func (s *Server) newConn(ln *listener, nc net.Conn) *Conn {
 	if cfg := ln.options.Security.ServerTLS; cfg != nil {
 		c.transport = &tlsTransport{Conn: nc, act: &c.act}
 		config := cfg()
+		c.tlsConfig = config
 		if ln.options.Security.KernelTLS && c.raw != nil {
 			config, c.transport.tracker = ktls.Track(config)
 		}

@@ -232,6 +232,8 @@ var beyond = []struct {
 		"Login modules other than Kafka's and the JDK's Krb5LoginModule are ignored with a warning, together with their users, passwords and keytabs. The users of SCRAM in the metadata can still log in. A node refuses to start if PLAIN has only the module of a third party, because this class would decide who may log in: use PlainLoginModule.",
 		"Unknown SASL mechanisms cause a warning, and clients are not told of them. If a listener has no other mechanism, the node starts and no client can log in there, as in Kafka. A dynamic change that would leave a listener without a known mechanism is refused.",
 		"A node refuses to start with OAUTHBEARER if it could not check tokens: with Kafka's unsecured validator, without `sasl.oauthbearer.jwks.endpoint.url`, with an empty key set, or without an expected issuer or audience (as Kafka 4.4 does). As in Kafka, the URL of the keys may redirect to another server, but not between https and http. The URL for tokens may redirect only within its server: otherwise set the final URL.",
+		"Connections are closed when their password, delegation token or certificate is revoked, and the " +
+			"delegation tokens of a user are deleted with its last SCRAM credential. Kafka keeps both.",
 		"With the option `scramUsers=\"true\"` of PlainLoginModule, a listener with TLS checks PLAIN against the SCRAM users. Kafka ignores the option.",
 		"librdkafka before 2.6.1, and so many builds of kcat, can log in with SCRAM, although it repeats its part of the nonce. Kafka 4 refuses it.",
 		"A node starts while the server with the keys for access tokens is down; Kafka does not. It accepts no token until it has the keys.",

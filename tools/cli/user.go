@@ -36,10 +36,10 @@ func UserCommand() *cobra.Command {
 		},
 		newUserPasswordCommand(&o, "create", "Create a user", "Creates a user. Only the salted password is sent to the cluster."),
 		newUserPasswordCommand(&o, "set-password", "Change a user's password",
-			"Changes the password for all mechanisms of a user, and adds those of --mechanism.\nOpen connections continue until they must log in again."),
+			"Changes the password for all mechanisms of a user, and adds those of --mechanism.\nConnections with the old password are closed within seconds."),
 		command.Acts(&cobra.Command{
 			Use: "delete USER...", Short: "Delete users",
-			Long:    "Deletes the passwords of users. Their ACLs, quotas and delegation tokens remain, and open\nconnections continue until they must log in again.",
+			Long:    "Deletes the passwords and delegation tokens of users. Their connections are closed within\nseconds. Their ACLs and quotas remain.",
 			Example: "  gregor user delete alice -b broker:9092",
 			Args:    command.Named("name a user: gregor user delete USER ('gregor user list' shows them)"),
 			RunE: func(cmd *cobra.Command, names []string) error {

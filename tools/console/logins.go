@@ -13,9 +13,9 @@ import (
 const (
 	idleLifetime = time.Hour      // after the last request or action
 	maxLifetime  = 12 * time.Hour // after the login
-	// verifyInterval is the time after which the credentials of a login in use are verified again. Brokers keep the open
-	// connections of a user who is deleted, and pages keep results.
-	verifyInterval = 30 * time.Second
+	// verifyInterval is the time after which the credentials of a login in use are verified again, because pages keep
+	// results that need no request to a broker.
+	verifyInterval = 10 * time.Second
 	// verifyTimeout limits the time for which requests wait for that.
 	verifyTimeout    = 5 * time.Second
 	maxLogins        = 256

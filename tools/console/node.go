@@ -2,6 +2,7 @@ package console
 
 import (
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
@@ -169,6 +170,7 @@ func (s *Server) loadCertificate(v *configs.Values) error {
 	// As for a listener with SASL, ssl.client.auth applies only with the listener's prefix.
 	stores, err := s.loadStores(v, tlsconfig.Options{Name: tlsName, SASL: true})
 	s.tls = func() *tls.Config { return stores().Server() }
+	s.checkRevoked = func(chain []*x509.Certificate) error { return stores().CheckRevoked(chain) }
 	return err
 }
 

@@ -3,6 +3,7 @@ package console
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
@@ -38,6 +39,9 @@ type Server struct {
 	address string
 	setting string             // the key or flag that has the address
 	tls     func() *tls.Config // nil = HTTP
+	// checkRevoked is conn.Security.CheckRevoked for the port; nil if it never asks for certificates.
+	checkRevoked func([]*x509.Certificate) error
+	stopWatching func() // ends watchClientCertificates; nil if that does not run
 	// renewals read the certificates of the port and of the connections to the brokers.
 	renewals []*renewal
 
@@ -111,6 +115,7 @@ func (s *Server) Start(brokers []string) {
 			c.NextProtos = []string{"h2", "http/1.1"} // with HTTP/1.1, six tails use all connections of a browser
 			return c, nil
 		}}
+		s.watchClientCertificates()
 		serve = func() error { return s.http.ServeTLS(listener, "", "") }
 	}
 	go func() {
@@ -138,6 +143,9 @@ func (s *Server) Close(ctx context.Context) {
 	}
 	if s.http == nil {
 		return
+	}
+	if s.stopWatching != nil {
+		s.stopWatching()
 	}
 	closed := make(chan struct{})
 	go func() {

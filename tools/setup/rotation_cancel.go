@@ -46,7 +46,7 @@ func (p *Plan) cancelPassword(users storedUsers, inFolder login) error {
 		}
 		p.handOut(old)
 		if p.request.ClientsReady {
-			p.keepOnly(old)
+			p.keepOnly(old, users)
 		}
 		return nil
 	}

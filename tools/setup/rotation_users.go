@@ -85,7 +85,7 @@ func (p *Plan) rotatePassword(users storedUsers, name string) error {
 	case p.request.ClientsReady && !isInFolder:
 		return fmt.Errorf("no new password of %s waits in this directory: to begin a rotation, leave out --clients-ready", name)
 	case p.request.ClientsReady:
-		p.keepOnly(l)
+		p.keepOnly(l, users)
 	case isInFolder: // the first step is repeated
 	case hasSecond && !p.request.Force && !p.request.Recover:
 		return fmt.Errorf("%s has a second password that %s does not have: copy that directory back from the application, "+
@@ -110,33 +110,62 @@ func (p *Plan) handOut(l login) {
 }
 
 // keepOnly revokes the user's other password.
-func (p *Plan) keepOnly(l login) {
+func (p *Plan) keepOnly(l login, users storedUsers) {
 	delete(p.Cluster.oldPasswords, l.user)
-	p.inCluster = append(p.inCluster, func(c *runningCluster) error { return c.setPassword(l, false) })
+	p.inCluster = append(p.inCluster, func(c *runningCluster) error { return c.keepOnly(l, users) })
+}
+
+// keepOnly leaves the connections of the login open.
+func (c *runningCluster) keepOnly(l login, users storedUsers) error {
+	secondName := l.user + sasl.SecondPasswordSuffix
+	for mechanism, first := range users[l.user] {
+		if sasl.Hashes[mechanism].Matches(first, l.password) {
+			continue
+		}
+		salt := []byte(rand.Text())
+		if second, ok := users[secondName][mechanism]; ok {
+			salt = second.PasswordID().NextSalt()
+		}
+		if err := c.storePassword(l, mechanism, salt, first.Iterations); err != nil {
+			return err
+		}
+	}
+	if users[secondName] == nil {
+		return nil
+	}
+	_, err := user.Delete(c.ctx, c.client, []string{secondName}, false)
+	return err
 }
 
 // addPassword stores a second password, with the salts of the user's present credentials.
 func (c *runningCluster) addPassword(l login, present map[string]sasl.Credential) error {
 	if len(present) == 0 {
-		return c.setPassword(l, true)
+		return c.createUser(l)
 	}
-	name := l.user + sasl.SecondPasswordSuffix
+	second := login{l.user + sasl.SecondPasswordSuffix, l.password}
 	for mechanism, first := range present {
-		salted, err := sasl.Hashes[mechanism].SaltPassword(l.password, first.Salt, first.Iterations)
-		if err != nil {
+		if err := c.storePassword(second, mechanism, first.Salt, first.Iterations); err != nil {
 			return err
-		}
-		results, err := user.Alter(c.ctx, c.client, nil, []kadm.UpsertSCRAM{{User: name, Mechanism: user.Mechanisms[mechanism],
-			Iterations: int32(first.Iterations), Salt: first.Salt, SaltedPassword: salted}})
-		if err := cmp.Or(err, admin.ResultOf(results, name)); err != nil {
-			return fmt.Errorf("user %s: %w", name, err)
 		}
 	}
 	return nil
 }
 
-func (c *runningCluster) setPassword(l login, creates bool) error {
-	change := user.PasswordChange{Creates: creates, Mechanisms: []string{sasl.ScramSHA512}}
+func (c *runningCluster) storePassword(l login, mechanism string, salt []byte, iterations int) error {
+	salted, err := sasl.Hashes[mechanism].SaltPassword(l.password, salt, iterations)
+	if err != nil {
+		return err
+	}
+	results, err := user.Alter(c.ctx, c.client, nil, []kadm.UpsertSCRAM{{User: l.user, Mechanism: user.Mechanisms[mechanism],
+		Iterations: int32(iterations), Salt: salt, SaltedPassword: salted}})
+	if err := cmp.Or(err, admin.ResultOf(results, l.user)); err != nil {
+		return fmt.Errorf("user %s: %w", l.user, err)
+	}
+	return nil
+}
+
+func (c *runningCluster) createUser(l login) error {
+	change := user.PasswordChange{Creates: true, Mechanisms: []string{sasl.ScramSHA512}}
 	_, err := change.Run(c.ctx, c.client, l.user, func() (string, error) { return l.password, nil })
 	return err
 }

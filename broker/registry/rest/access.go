@@ -113,6 +113,9 @@ func (c *call) require(op kmsg.ACLOperation, scope string) error {
 		}
 		return nil
 	}
+	if c.Denied != nil {
+		c.Denied(&c.client, "SchemaRegistry "+c.request.Method, op, kind, name)
+	}
 	if c.Auditor != nil {
 		c.Auditor.Denied(&c.client, c.request.Method, op, kind, name, by) // without the path, so that the log can count similar entries
 	}

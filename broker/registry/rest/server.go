@@ -32,8 +32,10 @@ type Options struct {
 	// Rules returns the current ACLs, or nil without an authorizer.
 	Rules   func() *authz.Rules
 	Auditor Auditor // may be nil
-	Now     func() time.Time
-	Logger  *zap.Logger
+	// Denied is called for each denied operation, also without an Auditor. It may be nil.
+	Denied func(c *authz.Client, request string, op kmsg.ACLOperation, t kmsg.ACLResourceType, name string)
+	Now    func() time.Time
+	Logger *zap.Logger
 }
 
 // Auditor records requests, which it gets as a method and a path.

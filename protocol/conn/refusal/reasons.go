@@ -90,7 +90,10 @@ var (
 		"authentication fails", "Correct the client's password, sasl.mechanism or security.protocol")
 	// A client that does not re-authenticate connects again, as the audit log's sender does.
 	SessionExpired = declare("session-expired", closed, Info, harmless,
-		"sessions expire, and the client must reconnect", "Use a client that re-authenticates, or raise connections.max.reauth.ms")
+		"sessions expire, and the client must reconnect",
+		"Use a client that re-authenticates, or raise the lifetime of its tokens and connections.max.reauth.ms")
+	// A revoked client that keeps trying is reported as LoginFailed or TLSFailed.
+	Revoked = declare("credential-revoked", closed, Info, routine, "", "")
 )
 
 // Reasons of requests.
@@ -139,8 +142,7 @@ func declare(name, message string, level Level, n notice, problem, fix string) *
 type Error struct {
 	Reason *Reason
 	Err    error
-	// Partition is only logged, because a reader of reports may lack the permission to describe the topic.
-	Partition string
+	Object Object
 }
 
 func (e *Error) Error() string { return e.Err.Error() }

@@ -15,7 +15,7 @@ const (
 	maxSources = 100
 	// otherAddresses stands for the addresses beyond maxSources.
 	otherAddresses = "*"
-	// A source gets at most linesPerInterval log lines in a logInterval, each with another error.
+	// A source gets at most linesPerInterval log lines in a logInterval, each with another error or object.
 	logInterval      = time.Minute
 	linesPerInterval = 5
 	// comparedBytes is the part of an error that makes it differ. The rest may contain the time.
@@ -28,6 +28,7 @@ type Event struct {
 	Listener string
 	Client   extensions.UsageKey // as far as it is known
 	Error    string
+	Object   Object
 }
 
 // Table stores the totals and the recent refusals of one server, in bounded memory. The zero value is ready, and safe
@@ -71,7 +72,7 @@ func (t *Table) Add(e Event, now time.Time) (isLogged bool, omitted int64) {
 	s.count++
 	s.last = e
 	s.lastAt = now
-	return s.takeLine(e.Error[:min(len(e.Error), comparedBytes)], now)
+	return s.takeLine(e.Error[:min(len(e.Error), comparedBytes)]+e.Object.Name+e.Object.Operation, now)
 }
 
 func (t *Table) historyLocked(r *Reason) *history {

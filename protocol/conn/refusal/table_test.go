@@ -13,7 +13,7 @@ import (
 var start = time.Unix(1e9, 0)
 
 func eventOf(r *Reason, address, text string) Event {
-	return Event{r, "CLIENTS", extensions.UsageKey{Address: address}, text}
+	return Event{r, "CLIENTS", extensions.UsageKey{Address: address}, text, Object{}}
 }
 
 func TestOnlyRefusalsThatLastAreReported(t *testing.T) {

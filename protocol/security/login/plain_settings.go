@@ -21,19 +21,15 @@ func (b *Builder) plain(s scope) (sasl.Mechanism, error) {
 	if err != nil {
 		return nil, err
 	}
-	inFile := passwords(m)
-	second := sasl.Passwords{}
-	if own := m.Options["username"]; inFile[own] != "" {
-		second[own] = m.Options[sasl.SecondPasswordOption] // an empty password never logs in
-	}
-	switch strings.ToLower(m.Options[scramUsersOption]) {
-	case "true":
+	inFile, second := passwords(m), secondPasswords(m)
+	switch option := m.Options[scramUsersOption]; {
+	case admitsScramUsers(m):
 		stored, err := b.storedPasswords(s)
 		if err != nil {
 			return nil, err
 		}
 		return sasl.NewPlain(inFile.Check, second.Check, stored), nil
-	case "false", "":
+	case option == "", strings.EqualFold(option, "false"):
 		if len(inFile) == 0 {
 			b.warnOnce(`No client can log in with PLAIN: add user_<name>="<password>" or scramUsers="true" to a PlainLoginModule`,
 				zap.String("listener", s.listener))
@@ -54,8 +50,32 @@ func passwords(m sasl.LoginModule) sasl.Passwords {
 	return out
 }
 
-// storedPasswords returns a check against the SCRAM users. If the listener enables only one SCRAM mechanism, a user's
-// password for the other one does not count, because it may be an old one.
+// secondPasswords returns the second password of the module's own user. An empty password never logs in.
+func secondPasswords(m sasl.LoginModule) sasl.Passwords {
+	own := m.Options["username"]
+	if m.Options["user_"+own] == "" {
+		return nil
+	}
+	return sasl.Passwords{own: m.Options[sasl.SecondPasswordOption]}
+}
+
+func admitsScramUsers(m sasl.LoginModule) bool {
+	return strings.EqualFold(m.Options[scramUsersOption], "true")
+}
+
+// storedMechanisms returns the SCRAM mechanisms whose passwords count for PLAIN. If the listener enables only one, a
+// user's password for the other one does not count, because it may be an old one.
+func (s scope) storedMechanisms() []string {
+	enabled := s.values.List(specific(scope{values: s.values, listener: s.listener}, prop.SASLEnabledMechanisms))
+	all := []string{sasl.ScramSHA512, sasl.ScramSHA256}
+	mechanisms := slices.DeleteFunc(slices.Clone(all), func(name string) bool { return !slices.Contains(enabled, name) })
+	if len(mechanisms) == 0 {
+		return all
+	}
+	return mechanisms
+}
+
+// storedPasswords returns a check against the SCRAM users.
 func (b *Builder) storedPasswords(s scope) (sasl.PasswordCheck, error) {
 	protocols, err := s.values.ProtocolMap()
 	if err != nil {
@@ -65,12 +85,7 @@ func (b *Builder) storedPasswords(s scope) (sasl.PasswordCheck, error) {
 		return nil, fmt.Errorf("listener %s has no TLS, so PLAIN would reveal the passwords of the SCRAM users: "+
 			"use SASL_SSL, or remove %s from its PlainLoginModule", s.listener, scramUsersOption)
 	}
-	enabled := s.values.List(specific(scope{values: s.values, listener: s.listener}, prop.SASLEnabledMechanisms))
-	all := []string{sasl.ScramSHA512, sasl.ScramSHA256}
-	mechanisms := slices.DeleteFunc(slices.Clone(all), func(name string) bool { return !slices.Contains(enabled, name) })
-	if len(mechanisms) == 0 {
-		mechanisms = all
-	}
+	mechanisms := s.storedMechanisms()
 	if b.verifier == nil {
 		b.verifier = newPasswordVerifier(b.Users)
 	}

@@ -79,6 +79,8 @@ func prefixed[T any](s scope, key prop.Key[T]) prop.Key[T] {
 type Builder struct {
 	Users  sasl.ScramUsers
 	Logger *zap.Logger
+	// NodeListeners are the names of the listeners by which nodes connect to each other.
+	NodeListeners []string
 	// DecoySalt is passed to sasl.NewScram.
 	DecoySalt string
 	// KeysWait is passed to jwks.Open as OutageWait. With 0, Server fails while an identity provider is down.
@@ -110,7 +112,8 @@ func (b *Builder) Server(v *configs.Values, listener string) (*sasl.Server, erro
 		}
 		b.warnOfForeignModules(s)
 		most := v.Time(specific(s, prop.ConnectionsMaxReauthMs), time.Millisecond)
-		out.Mechanisms = append(out.Mechanisms, sasl.Enabled{Name: name, Start: start, MaxSession: most})
+		enabled := sasl.Enabled{Name: name, Start: start, MaxSession: most, IsCurrent: b.currentCheck(s)}
+		out.Mechanisms = append(out.Mechanisms, enabled)
 	}
 	return out, nil
 }

@@ -24,6 +24,9 @@ type Identity struct {
 	Expires int64
 	// Password is 0 unless the client has used a password of the cluster's metadata.
 	Password PasswordID
+
+	mechanism string // Login sets it
+	proof     proof
 }
 
 // Exchange is one run of a mechanism on the server's side. Step takes a message of the client,

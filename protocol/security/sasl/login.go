@@ -6,8 +6,6 @@ import (
 	"io"
 	"slices"
 	"time"
-
-	"github.com/gregorbroker/gregor/protocol/security/principal"
 )
 
 // Server has the mechanisms that the clients of a listener may use. It must not be changed.
@@ -22,6 +20,8 @@ type Enabled struct {
 	// MaxSession is the time after which a client must authenticate again
 	// (connections.max.reauth.ms); 0 for no limit.
 	MaxSession time.Duration
+	// IsCurrent reports whether the credential of an earlier login is still valid; nil = it always is.
+	IsCurrent func(*Identity) bool
 }
 
 // Names returns the names of the mechanisms.
@@ -45,12 +45,9 @@ type Login struct {
 	exchange  Exchange // nil: none is in progress
 	mechanism *Enabled // of the current exchange, or of the last one if none is in progress
 
-	who     *principal.Principal // nil before the first login
-	asked   string               // the name of the mechanism with which the client logged in first
-	expires time.Time            // the end of the session; zero for none
-	again   time.Time            // when the last re-authentication began
-
-	password PasswordID // of the last login
+	who     *Identity // of the last login; nil before the first
+	expires time.Time // the end of the session; zero for none
+	again   time.Time // when the last re-authentication began
 }
 
 // InProgress reports whether the next request must be a message of an exchange.
@@ -87,19 +84,19 @@ func (l *Login) Begin(s *Server, mechanism string, random io.Reader, now time.Ti
 // `done` is true, and `session` is the time after which the client must authenticate again; 0 means
 // never. After an error the connection must be closed; Explain returns the text for the client.
 func (l *Login) Step(message []byte, now time.Time) (answer []byte, done bool, session time.Duration, err error) {
-	if l.who != nil && l.asked != l.mechanism.Name {
-		return nil, false, 0, refusef("SASL mechanism '%s' requested by client is not supported for re-authentication of mechanism '%s'", l.mechanism.Name, l.asked)
+	if l.who != nil && l.who.mechanism != l.mechanism.Name {
+		return nil, false, 0, refusef("SASL mechanism '%s' requested by client is not supported for re-authentication of mechanism '%s'", l.mechanism.Name, l.who.mechanism)
 	}
 	answer, id, err := l.exchange.Step(now.UnixMilli(), message)
 	if err != nil || id == nil {
 		return answer, false, 0, err
 	}
-	if l.who != nil && (l.who.Type != id.Principal.Type || l.who.Name != id.Principal.Name) {
+	if l.who != nil && (l.who.Principal.Type != id.Principal.Type || l.who.Principal.Name != id.Principal.Name) {
 		return nil, false, 0, refusef("Cannot change principals during re-authentication from %s.%s: %s.%s",
-			l.who.Type, l.who.Name, id.Principal.Type, id.Principal.Name)
+			l.who.Principal.Type, l.who.Principal.Name, id.Principal.Type, id.Principal.Name)
 	}
-	l.who, l.asked, l.exchange = &id.Principal, l.mechanism.Name, nil
-	l.password = id.Password
+	id.mechanism = l.mechanism.Name
+	l.who, l.exchange = id, nil
 	session, limited := l.session(id, now)
 	l.expires = time.Time{}
 	if limited {
@@ -132,11 +129,11 @@ func (l *Login) Mechanism() string {
 // Repeated reports whether the last exchange was a re-authentication.
 func (l *Login) Repeated() bool { return !l.again.IsZero() }
 
-// Principal returns the client. It must have logged in.
-func (l *Login) Principal() principal.Principal { return *l.who }
+// Identity returns the client of the last login, which must not be changed.
+func (l *Login) Identity() *Identity { return l.who }
 
-// Password returns Identity.Password of the last login.
-func (l *Login) Password() PasswordID { return l.password }
+// End returns the time at which the session ends; zero for never.
+func (l *Login) End() time.Time { return l.expires }
 
 // Explain returns the text for the client about an error of Step. Only a Refusal is passed on: any
 // other text could say whether a user exists.

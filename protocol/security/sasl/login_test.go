@@ -32,7 +32,7 @@ func TestPlain(t *testing.T) {
 // A session ends when the credentials expire, or after connections.max.reauth.ms if this is earlier.
 func TestReauthentication(t *testing.T) {
 	passwords := NewPlain(Passwords{"alice": "a", "bob": "b"}.Check)
-	s := &Server{Mechanisms: []Enabled{{Plain, passwords, time.Minute}, {"OTHER", passwords, 0}}}
+	s := &Server{Mechanisms: []Enabled{{Name: Plain, Start: passwords, MaxSession: time.Minute}, {Name: "OTHER", Start: passwords}}}
 	l, now := Login{}, time.Now()
 	step := func(mechanism, message string) error {
 		t.Helper()

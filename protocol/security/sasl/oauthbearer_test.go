@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"errors"
 	"maps"
+	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -92,7 +93,7 @@ func TestAccessTokens(t *testing.T) {
 		if tt.want == "" && (err != nil || who.Principal.String() != "User:alice" || who.Expires < tokenTime-30_000) {
 			t.Errorf("%s: %+v, %v", name, who, err)
 		}
-		if tt.want != "" && (err == nil || !strings.Contains(err.Error(), tt.want) || who != Identity{}) {
+		if tt.want != "" && (err == nil || !strings.Contains(err.Error(), tt.want) || !reflect.ValueOf(who).IsZero()) {
 			t.Errorf("%s: %+v, %v", name, who, err)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"crypto/subtle"
 	"errors"
+	"hash/maphash"
 	"io"
 	"strings"
 )
@@ -41,6 +42,7 @@ func (p plain) Step(_ int64, message []byte) ([]byte, *Identity, error) {
 	}
 	who := user(name)
 	who.Password = id
+	who.proof.plain = maphash.String(plainSeed, password)
 	return []byte{}, who, nil
 }
 

@@ -18,6 +18,8 @@ type ScramUsers interface {
 	// Token returns the credential of a delegation token, and its owner. The user name of the
 	// exchange is the token's id (KIP-48).
 	Token(mechanism, id string, now int64) (Credential, Identity, bool)
+	// TokenExpiry returns the stored expiry of a delegation token, in ms since 1970; 0 if there is no such token.
+	TokenExpiry(id string) int64
 }
 
 // NewScram returns a SCRAM mechanism. For users that do not exist, the server sends salts that are
@@ -69,7 +71,9 @@ func (s *scram) first(now int64, message string) ([]byte, error) {
 		return nil, Refusal("Authentication failed: Client requested an authorization id that is different from username")
 	}
 	if m.token {
+		expiry := s.users.TokenExpiry(m.user) // read first, so that a change in between counts as a revocation
 		c, who, ok := s.users.Token(s.mechanism, m.user, now)
+		who.proof = proof{token: m.user, tokenExpiry: max(expiry, 1)}
 		if s.credential = c; ok {
 			s.who = &who
 		}
@@ -125,6 +129,7 @@ func (s *scram) final(message string) ([]byte, *Identity, error) {
 	}
 	if !s.who.Principal.TokenAuthenticated {
 		s.who.Password = s.credential.PasswordID()
+		s.who.proof.credential = s.credential
 	}
 	signature := s.hash.mac(s.credential.ServerKey, signed)
 	return []byte("v=" + base64.StdEncoding.EncodeToString(signature)), s.who, nil

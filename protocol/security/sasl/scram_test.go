@@ -34,6 +34,8 @@ func (u users) Token(mechanism, id string, now int64) (Credential, Identity, boo
 	return c, TokenOwner("User:owner", 5000), ok && strings.HasPrefix(id, "token-") && now < 5000
 }
 
+func (u users) TokenExpiry(string) int64 { return 5000 }
+
 // run exchanges messages between a client and a server until one of them returns an error or the
 // client has finished.
 func run(c Client, e Exchange, now int64) (who *Identity, rounds int, err error) {

@@ -129,11 +129,12 @@ func (p *planner) planPassword(u spec.User) map[string]int32 {
 		p.warn(u.At.Sprintf("%s keeps a password that may have been set manually: set the declared one with 'gregor user set-password'", u.Name))
 		return nil
 	case present.Password == Unknown:
-		p.warn(u.At.Sprintf("the password of %s cannot be compared, so each run sets it: connect to a listener with SCRAM", u.Name))
+		p.warn(u.At.Sprintf("the password of %s cannot be compared, so each run sets it and its clients "+
+			"reconnect: connect to a listener with SCRAM", u.Name))
 	case present.Password == Different:
 		change.LocksOutClients = true
-		p.warn(u.At.Sprintf("clients with the old password of %s fail when they reconnect, "+
-			"as after a broker's restart: rotate with two passwords, "+
+		p.warn(u.At.Sprintf("clients with the old password of %s are disconnected within seconds: "+
+			"rotate with two passwords, "+
 			"by 'gregor init DIR --rotate client-password --client %[1]s'", u.Name))
 	case lacksCredential:
 		change.Key, change.New = "mechanisms", strings.Join(slices.Sorted(slices.Values(mechanisms)), ",")

@@ -1,0 +1,114 @@
+package conn
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/gregorbroker/gregor/protocol/conn/refusal"
+)
+
+const (
+	// reviewDelay lets one review serve many changes.
+	reviewDelay = 500 * time.Millisecond
+	// RevocationGrace is the time for which a revoked connection is still served. Administrators need several requests
+	// to change their own passwords, and a file that was read while it was being written is complete by then.
+	RevocationGrace = 3 * time.Second
+	// revokedDrainTime is the time in which a revoked connection gets the replies to its last requests. A client whose
+	// password was only stored again thus connects again without a failed request.
+	revokedDrainTime = 2 * time.Second
+)
+
+// revocable is a connection whose client has credentials.
+type revocable interface {
+	// checkRevoked returns an error if one of the credentials was taken away.
+	checkRevoked() error
+	closeRevoked(error)
+}
+
+// ReviewCredentials closes, within seconds, the connections whose password, delegation token or certificate was taken
+// away. It does not block. The review visits every connection, so call it only after such a change.
+func (s *Server) ReviewCredentials() {
+	if s.isReviewDue.Swap(true) {
+		return
+	}
+	time.AfterFunc(reviewDelay, func() {
+		s.isReviewDue.Store(false)
+		review(s.revocables()...)
+	})
+}
+
+func (s *Server) revocables() []revocable {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	all := make([]revocable, 0, len(s.conns)+len(s.httpConns))
+	for c := range s.conns {
+		all = append(all, c)
+	}
+	for _, c := range s.httpConns {
+		all = append(all, c)
+	}
+	return all
+}
+
+// review closes the connections that are revoked now, and still are after RevocationGrace.
+func review(all ...revocable) {
+	revoked := slices.DeleteFunc(all, func(c revocable) bool { return c.checkRevoked() == nil })
+	if len(revoked) == 0 {
+		return
+	}
+	time.AfterFunc(RevocationGrace, func() {
+		for _, c := range revoked {
+			if err := c.checkRevoked(); err != nil {
+				c.closeRevoked(refusal.Revoked.Wrap(err))
+			}
+		}
+	})
+}
+
+func (c *Conn) checkRevoked() error {
+	security := c.ln.options.Security
+	if who := c.identity.Load(); who != nil {
+		if err := security.Sasl().CheckRevoked(who); err != nil {
+			return err
+		}
+	}
+	if certificate := c.certificate.Load(); certificate != nil {
+		return certificate.checkRevoked(security)
+	}
+	return nil
+}
+
+func (c *Conn) closeRevoked(err error) {
+	c.mu.Lock()
+	hasEnded := c.ended
+	c.mu.Unlock()
+	if hasEnded || c.isRevoked.Swap(true) {
+		return
+	}
+	c.refuse(err)
+	c.beginDrain()
+	time.AfterFunc(revokedDrainTime, func() { c.end(errClosing) })
+}
+
+// clientCertificate is the chain that a client has presented.
+type clientCertificate struct {
+	chain []*x509.Certificate
+	// acceptedBy is the last configuration that has accepted the chain, so that a review after a change of passwords
+	// verifies no signatures.
+	acceptedBy atomic.Pointer[tls.Config]
+}
+
+func (c *clientCertificate) checkRevoked(s *Security) error {
+	config := s.ServerTLS()
+	if s.CheckRevoked == nil || config == c.acceptedBy.Load() {
+		return nil
+	}
+	err := s.CheckRevoked(c.chain)
+	if err == nil {
+		c.acceptedBy.Store(config)
+	}
+	return err
+}
