@@ -448,7 +448,7 @@ func (p *produceCall) failAll(err error) {
 }
 
 func (p *produceCall) reply() {
-	failed, failedTopic := int16(0), ""
+	failed, object := int16(0), refusal.Object{Kind: refusal.Topic}
 	for i := range p.resp.Topics {
 		t := &p.resp.Topics[i]
 		for j := range t.Partitions {
@@ -456,7 +456,11 @@ func (p *produceCall) reply() {
 			if out.ErrorCode == 0 {
 				continue
 			}
-			failed, failedTopic = out.ErrorCode, t.Topic
+			if failed != out.ErrorCode {
+				failed = out.ErrorCode
+				object.Name = fmt.Sprintf("%.500s", topicName(p.h.replicas.Image(), t.Topic, t.TopicID))
+				p.c.NameObject(failed, object)
+			}
 			if p.req.Version >= leaderHintVersion && p.hinted.set[out] {
 				l := p.h.leaders.forClient(t.Topic, ids.TopicID(t.TopicID), out.Partition)
 				out.CurrentLeader.LeaderID, out.CurrentLeader.LeaderEpoch = int32(l.Leader), int32(l.Epoch)
@@ -471,9 +475,8 @@ func (p *produceCall) reply() {
 	case p.req.Acks != 0:
 		p.c.Reply(p.resp)
 	case failed != 0:
-		p.c.Close(&refusal.Error{Reason: refusal.Unacknowledged,
-			Object: refusal.Object{Kind: refusal.Topic, Name: fmt.Sprintf("%.500s", failedTopic)},
-			Err:    fmt.Errorf("produce with acks=0 failed: %w", kerr.ErrorForCode(failed))})
+		p.c.Close(&refusal.Error{Reason: refusal.Unacknowledged, Object: object,
+			Err: fmt.Errorf("produce with acks=0 failed: %w", kerr.ErrorForCode(failed))})
 	default:
 		p.c.NoReply()
 	}

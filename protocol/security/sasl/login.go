@@ -61,9 +61,13 @@ func (l *Login) Expired(now time.Time) bool { return !l.expires.IsZero() && now.
 
 // MayBegin reports whether the client may begin an exchange now. Before the first login this is always
 // allowed. Later it is allowed only if the session has a time limit, and if the last re-authentication
-// began at least minReauthInterval ago.
+// began at least minReauthInterval ago. Unlike in Kafka, half of a shorter session is enough: a client
+// gets one if it authenticates again just before it renews its token.
 func (l *Login) MayBegin(now time.Time) bool {
-	return l.who == nil || !l.expires.IsZero() && now.Sub(l.again) >= minReauthInterval
+	if l.who == nil {
+		return true
+	}
+	return !l.expires.IsZero() && now.Sub(l.again) >= min(minReauthInterval, l.expires.Sub(l.again)/2)
 }
 
 // Begin starts an exchange with a mechanism.

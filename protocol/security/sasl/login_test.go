@@ -73,6 +73,14 @@ func TestReauthentication(t *testing.T) {
 	}
 }
 
+func TestClientMayRenewAShortSession(t *testing.T) {
+	now := time.Now()
+	l := Login{who: user("alice"), again: now, expires: now.Add(500 * time.Millisecond)}
+	if l.MayBegin(now.Add(100*time.Millisecond)) || !l.MayBegin(now.Add(400*time.Millisecond)) {
+		t.Error("want a re-authentication only in the second half of the session")
+	}
+}
+
 func TestSessionEndsWithTheCredentials(t *testing.T) {
 	now := time.UnixMilli(1000)
 	for _, tt := range []struct {
