@@ -1,7 +1,7 @@
 package sasl
 
 import (
-	"bytes"
+	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
@@ -45,7 +45,7 @@ func (who *Identity) IsStored(users ScramUsers, mechanism string) bool {
 		return false
 	}
 	isSecond := c.Second != nil && c.Second.PasswordID() == who.Password
-	return c.PasswordID() == who.Password || isSecond || bytes.Equal(c.Salt, who.Password.NextSalt())
+	return c.PasswordID() == who.Password || isSecond || hmac.Equal(c.Salt, who.Password.NextSalt())
 }
 
 // Used reports whether the client has logged in with this password. For SCRAM it takes milliseconds.
