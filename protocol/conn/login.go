@@ -50,6 +50,8 @@ func (c *Conn) handleLogin(call *Call) bool {
 		c.failLogin(call, nil, fmt.Errorf("%v request before the login", key))
 	case l.Expired(call.Received):
 		call.Close(errSessionExpired)
+	case key == apikey.CreateDelegationToken && c.checkRevoked() != nil:
+		call.Close(errRevokedRequester)
 	default:
 		return false
 	}

@@ -3,6 +3,7 @@ package conn
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -20,6 +21,9 @@ const (
 	// password was only stored again thus connects again without a failed request.
 	revokedDrainTime = 2 * time.Second
 )
+
+// errRevokedRequester has no grace, because the new token would outlive the revocation by days.
+var errRevokedRequester = refusal.Revoked.Wrap(errors.New("a client with a revoked credential asks for a delegation token"))
 
 // revocable is a connection whose client has credentials.
 type revocable interface {

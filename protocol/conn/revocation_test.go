@@ -64,6 +64,15 @@ func TestLoginAfterTheReviewIsClosed(t *testing.T) {
 	})
 }
 
+func TestRevokedClientGetsNoDelegationToken(t *testing.T) {
+	withRevocableLogin(t, whoami, func(t *testing.T, _ *Server, isRevoked *atomic.Bool, connect func() net.Conn) {
+		nc := connect()
+		isRevoked.Store(true)
+		nc.Write(request(apikey.CreateDelegationToken, 1, 7, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0))
+		mustBeClosed(t, nc)
+	})
+}
+
 func TestCredentialThatReturnsAtOnceKeepsItsConnections(t *testing.T) {
 	withRevocableLogin(t, whoami, func(t *testing.T, s *Server, isRevoked *atomic.Bool, connect func() net.Conn) {
 		nc := connect()
