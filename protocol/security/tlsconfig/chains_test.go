@@ -19,7 +19,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/configs"
 )
 
-var record = flag.Bool("record", false, "ask java and openssl, and write testdata/chains/verdicts.txt")
+var record = flag.Bool("record", false, "ask java and openssl, and write the files verdicts.txt")
 
 const verdictsFile = "testdata/chains/verdicts.txt"
 
@@ -31,11 +31,7 @@ func TestChainsAreJudgedAsByJavaAndOpenSSL(t *testing.T) {
 	if *record {
 		recordVerdicts(t)
 	}
-	verdicts := map[string]string{}
-	for line := range strings.Lines(string(value(os.ReadFile(verdictsFile)))) {
-		name, accepted, _ := strings.Cut(line, ":")
-		verdicts[name] = accepted
-	}
+	verdicts := readVerdicts(verdictsFile)
 	for name, change := range generatedChains {
 		accepted, isRecorded := verdicts[name]
 		if !isRecorded {
@@ -53,6 +49,15 @@ func TestChainsAreJudgedAsByJavaAndOpenSSL(t *testing.T) {
 			t.Errorf("%s as a server: %v, want accepted: %v", name, err, want)
 		}
 	}
+}
+
+func readVerdicts(file string) map[string]string {
+	verdicts := map[string]string{}
+	for line := range strings.Lines(string(value(os.ReadFile(file)))) {
+		name, accepted, _ := strings.Cut(line, ":")
+		verdicts[name] = accepted
+	}
+	return verdicts
 }
 
 func TestNodesRefuseTheirOwnCertificateIfJavaWould(t *testing.T) {

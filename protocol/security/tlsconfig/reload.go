@@ -55,7 +55,7 @@ func (l *Listener) Expires() (at time.Time) {
 
 // Check returns the error that Reload would return for v.
 func (l *Listener) Check(v *configs.Values) error {
-	if _, err := readRevocations(v.Listener(l.Name), l.current.Load().revocations); err != nil {
+	if _, err := readRevocations(v.Listener(l.Name)); err != nil {
 		return l.describe(err)
 	}
 	s, err := l.read(v)

@@ -10,6 +10,8 @@ import (
 	"math/big"
 	"os"
 	"path/filepath"
+	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -64,11 +66,6 @@ func TestEachCertificateNeedsACurrentListThatLacksIt(t *testing.T) {
 	c := generate(generatedChains["leaf-list-address"])
 	ofRoot := listOf(c.root, c.rootKey)
 	ofCA := func(changes ...listChange) string { return listOf(c.ca, c.caKey, changes...) }
-	part := func(address string) listChange {
-		var point issuingPoint
-		point.Name.Full = []asn1.RawValue{{Class: asn1.ClassContextSpecific, Tag: tagURI, Bytes: []byte(address)}}
-		return critically(oidIssuingPoint, point)
-	}
 	impostor := generate(func(*draft) {})
 	for name, test := range map[string]struct{ lists, want string }{
 		"valid":              {ofRoot + ofCA(), ""},
@@ -77,14 +74,14 @@ func TestEachCertificateNeedsACurrentListThatLacksIt(t *testing.T) {
 		"revoked since":      {ofRoot + ofCA() + ofCA(revoking(c.leaf)), "is revoked"},
 		"CA is revoked": {listOf(c.root, c.rootKey, revoking(c.ca)) + ofCA(),
 			"Issuing CA,O=Example with the serial"},
-		"no list of the CA": {ofRoot, "list of CN=Issuing CA,O=Example is missing"},
-		"none of the root":  {ofCA(), "list of CN=Root CA,O=Example is missing"},
-		"other signature":   {ofRoot + listOf(impostor.ca, impostor.caKey), "is missing"},
-		"expired":           {ofRoot + ofCA(until(yesterday())), "has expired"},
-		"expired and new":   {ofRoot + ofCA() + ofCA(until(yesterday())), ""},
-		"its part":          {ofRoot + ofCA(part("http://127.0.0.1/ca.crl")), ""},
-		"another part":      {ofRoot + ofCA(part("http://127.0.0.1/2.crl")), "is missing"},
-		"only for CAs":      {ofRoot + ofCA(critically(oidIssuingPoint, issuingPoint{OnlyCAs: true})), "is missing"},
+		"no list of the CA":       {ofRoot, "list of CN=Issuing CA,O=Example is missing"},
+		"none of the root":        {ofCA(), "list of CN=Root CA,O=Example is missing"},
+		"other signature":         {ofRoot + listOf(impostor.ca, impostor.caKey), "unknown key"},
+		"expired":                 {ofRoot + ofCA(until(yesterday())), "has expired"},
+		"expired and new":         {ofRoot + ofCA() + ofCA(until(yesterday())), ""},
+		"from the future":         {ofRoot + ofCA(issuedIn(time.Hour)), "is not valid yet"},
+		"current and future":      {ofRoot + ofCA() + ofCA(issuedIn(time.Hour)), ""},
+		"unknown key of the root": {listOf(impostor.root, impostor.rootKey) + ofCA(), "unknown key"},
 	} {
 		l := value(Load(valuesWithLists(t, c, test.lists), Options{Name: "SSL"}))
 		for role, config := range map[string]*tls.Config{"client": l.Server(), "server": l.Client("app.example.com")} {
@@ -96,7 +93,8 @@ func TestEachCertificateNeedsACurrentListThatLacksIt(t *testing.T) {
 		if isDue := !l.RevocationsDue(time.Now()).IsZero(); isDue != (name == "expired") {
 			t.Errorf("%s: a list is due: %v", name, isDue)
 		}
-		if got := strings.Join(l.RevocationWarnings(time.Now()), ""); (name == "expired") != (got != "") {
+		warns := slices.Contains([]string{"expired", "from the future", "unknown key of the root"}, name)
+		if got := strings.Join(l.RevocationWarnings(time.Now()), ""); warns != (got != "") {
 			t.Errorf("%s: warnings: %q", name, got)
 		}
 	}
@@ -125,6 +123,32 @@ func TestReloadOfRevocationLists(t *testing.T) {
 	}
 }
 
+func TestListenersShareTheSerialNumbersOfALargeList(t *testing.T) {
+	c, count := generate(usualChain), 20_000
+	serial := func(i int) *big.Int { return big.NewInt(int64(i) * 7919 % int64(count) * 2) } // even, and unsorted
+	lists := listOf(c.ca, c.caKey, func(l *x509.RevocationList) {
+		for i := range count {
+			l.RevokedCertificateEntries = append(l.RevokedCertificateEntries,
+				x509.RevocationListEntry{SerialNumber: serial(i), RevocationTime: l.ThisUpdate})
+		}
+	})
+	v := valuesWithLists(t, c, lists)
+	first := value(Load(v, Options{Name: "SSL"}))
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	second := value(Load(v, Options{Name: "SSL"}))
+	runtime.ReadMemStats(&after)
+	r := first.current.Load().revocations
+	if allocated := int(after.TotalAlloc - before.TotalAlloc); second.current.Load().revocations != r || allocated > len(lists)/2 {
+		t.Errorf("the second listener has allocated %d bytes for a file of %d", allocated, len(lists))
+	}
+	for i := range 2 * count {
+		if got := r.lists[0].entries.revokes(big.NewInt(int64(i)), time.Now()); got != (i%2 == 0) {
+			t.Fatalf("serial %d is revoked: %v", i, got)
+		}
+	}
+}
+
 func TestRevocationListsAsPeopleSaveThem(t *testing.T) {
 	c := generate(func(*draft) {})
 	first, second := listOf(c.root, c.rootKey), listOf(c.ca, c.caKey, revoking(c.leaf))
@@ -148,7 +172,7 @@ func TestRevocationListsAsPeopleSaveThem(t *testing.T) {
 	} {
 		r, err := parseRevocations([]byte(test.file))
 		if err == nil {
-			err = r.check([]*cert{c.leaf, c.ca, c.root}, time.Now())
+			err = r.check([]*cert{c.leaf, c.ca, c.root}, nil, time.Now())
 		}
 		if !hasError(err, test.want) {
 			t.Errorf("%s: %v, want %q", name, err, test.want)
@@ -160,8 +184,8 @@ func TestRevocationListsAsPeopleSaveThem(t *testing.T) {
 func TestRevocationListOfVersion1(t *testing.T) {
 	block, _ := pem.Decode(value(os.ReadFile("testdata/revocation/ca.pem")))
 	list := value(parseRevocations(value(os.ReadFile("testdata/revocation/version1.der")))).lists[0]
-	if !list.isSignedBy(value(x509.ParseCertificate(block.Bytes))) || !list.serials["7"] {
-		t.Errorf("the list has no valid signature, or lacks serial 7: %v", list.serials)
+	if !list.isSignedBy(value(x509.ParseCertificate(block.Bytes))) || !list.entries.revokes(big.NewInt(7), list.NextUpdate) {
+		t.Errorf("the list has no valid signature, or lacks serial 7: %v", list.entries)
 	}
 }
 
@@ -171,7 +195,7 @@ func FuzzParseRevocations(f *testing.F) {
 	f.Add(value(os.ReadFile("testdata/revocation/version1.der")))
 	f.Fuzz(func(_ *testing.T, content []byte) {
 		if r, err := parseRevocations(content); err == nil {
-			_ = r.check([]*cert{c.leaf, c.ca, c.root}, time.Now())
+			_ = r.check([]*cert{c.leaf, c.ca, c.root}, nil, time.Now())
 		}
 	})
 }

@@ -70,7 +70,9 @@ func (g *generation) verifyPeer(chain []*x509.Certificate, usage x509.ExtKeyUsag
 		paths, err = keepByRules(paths, rules, usage)
 	}
 	if err == nil {
-		_, err = keepPaths(paths, func(path []*x509.Certificate) error { return g.revocations.check(path, time.Now()) })
+		_, err = keepPaths(paths, func(path []*x509.Certificate) error {
+			return g.revocations.check(path, g.anchors, time.Now())
+		})
 	}
 	return err
 }

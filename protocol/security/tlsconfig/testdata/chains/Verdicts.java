@@ -1,7 +1,12 @@
+import java.io.File;
 import java.io.FileInputStream;
 import java.security.KeyStore;
+import java.security.cert.CertStore;
 import java.security.cert.CertificateFactory;
+import java.security.cert.CollectionCertStoreParameters;
+import java.security.cert.PKIXBuilderParameters;
 import java.security.cert.X509Certificate;
+import javax.net.ssl.CertPathTrustManagerParameters;
 import javax.net.ssl.TrustManagerFactory;
 import javax.net.ssl.X509TrustManager;
 
@@ -21,7 +26,8 @@ public class Verdicts {
             store.load(null, null);
             for (X509Certificate c : read(path + ".trusted")) store.setCertificateEntry("c" + store.size(), c);
             TrustManagerFactory factory = TrustManagerFactory.getInstance("PKIX");
-            factory.init(store);
+            if (new File(path + ".lists").exists()) factory.init(withLists(store, path + ".lists"));
+            else factory.init(store);
             X509TrustManager manager = (X509TrustManager) factory.getTrustManagers()[0];
             // These are the types of authentication in a handshake of TLS 1.3.
             if (asClient) manager.checkClientTrusted(read(path + ".sent"), "EC");
@@ -29,6 +35,16 @@ public class Verdicts {
             return true;
         } catch (Exception e) {
             return false;
+        }
+    }
+
+    /** Turns the revocation checks on. The lists come from a file, but get the same checks as downloaded ones. */
+    static CertPathTrustManagerParameters withLists(KeyStore store, String path) throws Exception {
+        try (FileInputStream in = new FileInputStream(path)) {
+            var lists = new CollectionCertStoreParameters(CertificateFactory.getInstance("X.509").generateCRLs(in));
+            var parameters = new PKIXBuilderParameters(store, null);
+            parameters.addCertStore(CertStore.getInstance("Collection", lists));
+            return new CertPathTrustManagerParameters(parameters);
         }
     }
 
