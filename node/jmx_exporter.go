@@ -12,22 +12,26 @@ import (
 	"github.com/gregorbroker/gregor/node/config"
 	"github.com/gregorbroker/gregor/node/jmx"
 	"github.com/gregorbroker/gregor/node/monitor"
+	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 )
 
 // CheckJMX returns the warnings about the Java options that read Kafka's beans. It opens no port.
 func CheckJMX(cfg *config.Node) []string {
-	_, warnings := loadExporters(cfg)
+	_, warnings := loadExporters(cfg, cfg.Values)
 	return warnings
 }
 
-// loadExporters returns the JMX exporters in the node's environment that can be served.
-func loadExporters(cfg *config.Node) (exporters []*jmx.Exporter, warnings []string) {
+// loadExporters returns the JMX exporters in the node's environment that can be served. v names the revocation lists.
+func loadExporters(cfg *config.Node, v *configs.Values) (exporters []*jmx.Exporter, warnings []string) {
 	agents, warnings := jmx.FindAgents(cfg.Values.Environment())
 	for _, a := range agents {
 		e, err := jmx.Load(a, cfg.Values.Environment())
 		if err == nil {
 			err = checkExporterPort(cfg, a.Port)
+		}
+		if err == nil && checksClients(e) {
+			_, err = e.TLS.ReloadRevocations(v)
 		}
 		if err != nil {
 			warnings = append(warnings, closedExporterPort(a, err))
@@ -41,6 +45,10 @@ func loadExporters(cfg *config.Node) (exporters []*jmx.Exporter, warnings []stri
 		}
 	}
 	return exporters, warnings
+}
+
+func checksClients(e *jmx.Exporter) bool {
+	return e.TLS != nil && e.TLS.Server().ClientAuth != tls.NoClientCert
 }
 
 func closedExporterPort(a jmx.Agent, cause error) string {
@@ -71,7 +79,8 @@ const otherExporterPort = "choose another port in the option -javaagent"
 
 // serveExporters opens the ports of the JMX exporters. The node runs without those that fail.
 func (n *Node) serveExporters() {
-	exporters, warnings := loadExporters(n.cfg)
+	_, v := n.certificates.present()
+	exporters, warnings := loadExporters(n.cfg, v)
 	for _, e := range exporters {
 		if err := n.serveExporter(e); err != nil {
 			warnings = append(warnings, closedExporterPort(e.Agent, fmt.Errorf("%w: %s", err, otherExporterPort)))
@@ -93,7 +102,11 @@ func (n *Node) serveExporter(e *jmx.Exporter) error {
 	}
 	n.log.Info("Port of the JMX exporter", zap.Stringer("bound", l.Addr()), zap.String("file", e.File))
 	if e.TLS != nil {
-		l = tls.NewListener(l, e.TLS)
+		current := func(*tls.ClientHelloInfo) (*tls.Config, error) { return e.TLS.Server(), nil }
+		l = tls.NewListener(l, &tls.Config{GetConfigForClient: current})
+	}
+	if checksClients(e) {
+		n.certificates.watchRevocations(e.TLS)
 	}
 	server, served := monitor.NewExporter(e, n.exporterSources(), n.log), make(chan struct{})
 	go func() {

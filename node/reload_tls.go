@@ -40,8 +40,9 @@ type certificates struct {
 
 	mu        sync.Mutex // guards the fields below
 	listeners []*tlsconfig.Listener
-	values    *configs.Values   // the configuration of the last published image
-	failures  map[string]string // the last error of a listener whose new configuration cannot be used
+	exporters []*tlsconfig.Listener // their stores come from rule files, and only their revocation lists are reloaded
+	values    *configs.Values       // the configuration of the last published image
+	failures  map[string]string     // the last error of a listener whose new configuration cannot be used
 	// stored is the configuration that the metadata log had at the start. It replaces values until the image
 	// contains the offset storedAt, because older stores may not be accepted by the quorum. Then it is nil.
 	stored   *configs.Values
@@ -159,7 +160,23 @@ func (c *certificates) reload() {
 			}
 		}
 	}
+	for _, l := range c.exporterPorts() {
+		_ = c.reloadRevocations(l, v) // it has logged the error
+	}
 	c.readLogins()
+}
+
+// watchRevocations makes reload read the revocation lists of a JMX exporter's port too.
+func (c *certificates) watchRevocations(l *tlsconfig.Listener) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.exporters = append(c.exporters, l)
+}
+
+func (c *certificates) exporterPorts() []*tlsconfig.Listener {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.Clone(c.exporters)
 }
 
 // reloadRevocations reads a listener's revocation lists again. It logs each problem once, also if only the time has
@@ -227,7 +244,7 @@ func (c *certificates) revocationWarnings() (out []string) {
 func (c *certificates) revocationsDue() map[string]int64 {
 	out := map[string]int64{}
 	listeners, _ := c.present()
-	for _, l := range listeners {
+	for _, l := range append(listeners, c.exporterPorts()...) {
 		if at := l.RevocationsDue(time.Now()); !at.IsZero() {
 			out[l.Name] = at.UnixMilli()
 		}

@@ -61,12 +61,15 @@ func (n *Node) refuseGroupsClaim() error {
 	return nil
 }
 
+// ExporterListener is the name of the JMX exporter's port in listener.name.jmx_exporter.gregor.ssl.crl.location.
+const ExporterListener = "JMX_EXPORTER"
+
 // refuseMisplacedChecks returns an error if a key that rejects clients has a prefix with which it applies to nothing.
 func (n *Node) refuseMisplacedChecks() error {
 	protocols, _ := n.Values.ProtocolMap() // Load has validated it
 	lists, claims := prop.GregorSSLCRLLocation.Name(), prop.GregorOauthbearerRequiredClaims.Name()
 	effective := []string{lists, claims}
-	for _, listener := range append(slices.Collect(maps.Keys(protocols)), HTTPListener, RegistryListener, "console") {
+	for _, listener := range append(slices.Collect(maps.Keys(protocols)), HTTPListener, RegistryListener, ExporterListener, "console") {
 		prefix := "listener.name." + strings.ToLower(listener) + "."
 		effective = append(effective, prefix+lists, prefix+claims, prefix+"oauthbearer."+claims)
 	}

@@ -3,7 +3,6 @@ package jmx
 import (
 	"bufio"
 	"cmp"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"maps"
@@ -13,6 +12,7 @@ import (
 	"time"
 
 	"github.com/gregorbroker/gregor/protocol/configs"
+	"github.com/gregorbroker/gregor/protocol/security/tlsconfig"
 )
 
 // matchingTime limits the time for which a scrape applies rules. Prometheus waits for 10 s by default.
@@ -22,8 +22,8 @@ const matchingTime = 5 * time.Second
 // those of the first reading, as in the JMX exporter.
 type Exporter struct {
 	Agent
-	TLS      *tls.Config // nil without TLS
-	Password *Password   // nil without authentication
+	TLS      *tlsconfig.Listener // nil without TLS
+	Password *Password           // nil without authentication
 
 	env                    configs.Environment
 	httpServer             section // of the first reading

@@ -2,7 +2,6 @@ package jmx
 
 import (
 	"cmp"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"maps"
@@ -11,6 +10,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/gregorbroker/gregor/node/config"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/security/tlsconfig"
@@ -35,7 +35,7 @@ func readSection(httpServer *yaml.Node, env configs.Environment) (section, error
 	return s, s.add("", httpServer, env)
 }
 
-func (s section) loadProtection(env configs.Environment) (t *tls.Config, p *Password, err error) {
+func (s section) loadProtection(env configs.Environment) (t *tlsconfig.Listener, p *Password, err error) {
 	if _, ok := s["ssl"]; ok {
 		if t, err = s.loadTLS(env); err != nil {
 			return nil, nil, fmt.Errorf("httpServer.ssl: %w", err)
@@ -80,7 +80,7 @@ func (s section) add(prefix string, mapping *yaml.Node, env configs.Environment)
 	return nil
 }
 
-func (s section) loadTLS(env configs.Environment) (*tls.Config, error) {
+func (s section) loadTLS(env configs.Environment) (*tlsconfig.Listener, error) {
 	java, props := env.JavaProperties(), map[string]string{}
 	set := func(key fmt.Stringer, values ...string) {
 		if value := cmp.Or(values...); value != "" {
@@ -110,12 +110,12 @@ func (s section) loadTLS(env configs.Environment) (*tls.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	l, err := tlsconfig.Load(v.In(env), tlsconfig.Options{Name: "JMX_EXPORTER"})
+	l, err := tlsconfig.Load(v.In(env), tlsconfig.Options{Name: config.ExporterListener})
 	if err != nil {
 		return nil, err
 	}
 	if len(l.Server().Certificates) > 1 {
 		return nil, errors.New("the key store has several keys: copy that of certificate.alias into a store of its own")
 	}
-	return l.Server(), nil
+	return l, nil
 }

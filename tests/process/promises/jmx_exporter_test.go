@@ -9,7 +9,9 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
+	"time"
 
 	"github.com/gregorbroker/gregor/tests/rig"
 	"github.com/gregorbroker/gregor/tests/rig/certs"
@@ -61,6 +63,56 @@ func TestJMXExporterNeverStopsTheNode(t *testing.T) {
 		if resp.Body.Close(); !strings.Contains(string(page), want) {
 			t.Errorf("the login %q gets\n%s", login, page)
 		}
+	}
+}
+
+func TestJMXExporterRejectsARevokedCertificate(t *testing.T) {
+	program, err := node.Build()
+	check(t, err)
+	ports, err := node.FreePorts(1)
+	check(t, err)
+	dir, exporter := t.TempDir(), fmt.Sprint("127.0.0.1:", ports[0])
+	ca, own := rig.NewCA(t)
+	stores, err := own.Properties(dir, "PKCS12")
+	check(t, err)
+	rules, lists := filepath.Join(dir, "rules.yml"), filepath.Join(dir, "ca.crl")
+	check(t, os.WriteFile(rules, fmt.Appendf(nil, `httpServer: {ssl: {mutualTLS: true,
+  keyStore: {filename: %q, password: %q}, trustStore: {filename: %q, password: %q}}}`,
+		stores["ssl.keystore.location"], stores["ssl.keystore.password"],
+		stores["ssl.truststore.location"], stores["ssl.truststore.password"]), 0o600))
+	ann, bob := rig.IssueCertificate(t, ca, "ann", nil), rig.IssueCertificate(t, ca, "bob", nil)
+	check(t, ca.WriteRevocationList(lists, time.Hour, bob))
+	sw := node.Gregor(program)
+	server := sw.Server
+	sw.Server = func(config string, overrides ...string) *exec.Cmd {
+		cmd := server(config, overrides...)
+		cmd.Env = append(os.Environ(), fmt.Sprintf(`KAFKA_OPTS="-javaagent:jmx_prometheus.jar=%s:%s"`, exporter, rules))
+		return cmd
+	}
+	srv, err := node.Run(sw, map[string]string{"gregor.ssl.crl.location": lists})
+	check(t, err)
+	defer srv.Close()
+	scraperOf := func(id *certs.Identity) func() bool {
+		client := &http.Client{Transport: &http.Transport{TLSClientConfig: id.Client(), DisableKeepAlives: true}}
+		return func() bool {
+			resp, err := client.Get("https://" + exporter + "/-/healthy")
+			if err != nil {
+				return false
+			}
+			defer resp.Body.Close()
+			return resp.StatusCode == http.StatusOK
+		}
+	}
+	annScrapes, bobScrapes := scraperOf(ann), scraperOf(bob)
+	rig.Until(t, "a scrape", annScrapes)
+	if bobScrapes() {
+		t.Error("the revoked certificate is accepted")
+	}
+	check(t, ca.WriteRevocationList(lists, time.Hour, ann))
+	check(t, srv.Signal(syscall.SIGHUP))
+	rig.Until(t, "the new list", bobScrapes)
+	if annScrapes() {
+		t.Error("the new list does not revoke")
 	}
 }
 
