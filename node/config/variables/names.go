@@ -7,6 +7,7 @@ import (
 
 	"github.com/gregorbroker/gregor/internal/lazyregexp"
 	"github.com/gregorbroker/gregor/protocol/configs"
+	"github.com/gregorbroker/gregor/protocol/configs/properties"
 )
 
 const (
@@ -76,7 +77,22 @@ func (t *translation) readProperty(name string) {
 	if name == bitnamiPrefix+"MAX_REQUEST_SIZE" || name == bitnamiPrefix+"MAX_PARTITION_FETCH_BYTES" {
 		return // Bitnami writes them to the files of its clients
 	}
-	t.set(key, value, name)
+	t.set(key, t.unescaped(name, value), name)
+}
+
+// unescaped removes one level of backslashes, because the other images copy each value into a properties file.
+func (t *translation) unescaped(variable, text string) string {
+	if t.IsWindows {
+		return text
+	}
+	value, hasLost, err := properties.Unescape(text)
+	if err != nil {
+		t.fail("%s: %w", variable, err)
+	}
+	if hasLost {
+		t.warn(`%s loses a backslash, as in a properties file and in Apache's image: write \\ to keep it`, variable)
+	}
+	return value
 }
 
 // structural are the keys for which an empty value means that they are not set. Compose files often pass empty variables.

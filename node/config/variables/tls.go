@@ -26,7 +26,7 @@ func (t *translation) readStores() {
 			value = path.Join(secretsDir, value)
 		}
 		if strings.HasSuffix(v.key, ".password") {
-			value = t.content(v.name, value)
+			value = t.unescaped(v.name, t.content(v.name, value)) // the other images put the content into a variable
 		}
 		t.set(v.key, value, v.name)
 	}

@@ -31,6 +31,8 @@ type Input struct {
 	// IsOwnHost reports whether a name or an address belongs to this machine.
 	IsOwnHost func(host string) bool
 	IsMount   func(path string) bool
+	// IsWindows keeps the backslashes in values. They separate paths there, and the other images need Linux.
+	IsWindows bool
 }
 
 // Result is the configuration of a node, and what is needed to format its directories.

@@ -239,3 +239,48 @@ func TestNoOpenControllerBesideSecureListeners(t *testing.T) {
 		t.Errorf("%v, want an error about the controller listener", err)
 	}
 }
+
+// Apache's image gives the same values, except that it cuts a value at a line break without a backslash.
+func TestValuesLoseOneLevelOfBackslashes(t *testing.T) {
+	for _, c := range []struct{ text, want, problem string }{
+		{"a required \\\n  b=\\\"c\\\" \\\r\n\td=e;", `a required b="c" d=e;`, ""},
+		{`a \ b\`, "a  b", ""},
+		{`RULE:^CN=(\\w+)\\.x/$1/`, `RULE:^CN=(\w+)\.x/$1/`, ""},
+		{`BEGIN\nkey\u00e4ß`, "BEGIN\nkeyäß", ""},
+		{"a\\\\\n b\nc", "a\\\n b\nc", ""},
+		{`s3cret\w`, "s3cretw", "loses a backslash"},
+		{`\us3cret`, "", "four hexadecimal digits"},
+	} {
+		for _, name := range []string{"KAFKA_SSL_KEY_PASSWORD", "KAFKA_CFG_SSL_KEY_PASSWORD", "KAFKA_SSL_KEY_CREDENTIALS"} {
+			in := input("")
+			in.Variables[name] = c.text
+			if strings.HasSuffix(name, "CREDENTIALS") {
+				in.Variables[name] = "creds"
+				in.ReadFile = func(string) ([]byte, error) { return []byte(c.text), nil }
+			}
+			r, err := Translate(in)
+			said := strings.Join(r.Warnings, "")
+			if err != nil {
+				said += err.Error()
+			}
+			isSaid := strings.Contains(said, c.problem) && (said == "") == (c.problem == "") && !strings.Contains(said, "s3cr")
+			if got := r.Properties["ssl.key.password"]; got != c.want || !isSaid {
+				t.Errorf("%s=%q: got %q, want %q; %s", name, c.text, got, c.want, said)
+			}
+		}
+	}
+}
+
+func TestBackslashesStayInFilesOfSecretsAndOnWindows(t *testing.T) {
+	const text = `C:\users\new`
+	in := input("KAFKA_SSL_KEY_PASSWORD_FILE=/p")
+	in.ReadFile = func(string) ([]byte, error) { return []byte(text), nil }
+	if r, err := Translate(in); err != nil || r.Properties["ssl.key.password"] != text {
+		t.Errorf("%q, %v", r.Properties["ssl.key.password"], err)
+	}
+	in = input("KAFKA_LOG_DIRS=" + text)
+	in.IsWindows = true
+	if r, err := Translate(in); err != nil || r.Properties["log.dirs"] != text {
+		t.Errorf("%q, %v", r.Properties["log.dirs"], err)
+	}
+}

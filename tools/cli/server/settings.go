@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"runtime"
 	"slices"
 	"strings"
 	"time"
@@ -52,6 +53,7 @@ func (f serverFlags) readSettings(file string) (s settings, err error) {
 	}
 	if f.fromEnv {
 		in.IsMount = readMounts().has
+		in.IsWindows = runtime.GOOS == "windows"
 		if in.HostName, err = os.Hostname(); err != nil {
 			return s, err
 		}
