@@ -255,3 +255,11 @@ func TestAnEmptiedFolderIsFormattedUnlessItsNodeRuns(t *testing.T) {
 		t.Error("the empty folder still claims a clean shutdown")
 	}
 }
+
+func TestFirstUsersCannotHaveAPlaceholderAsPassword(t *testing.T) {
+	_, inArgument := ParseScram("SCRAM-SHA-512=[name=a,password=${env:X}]", rand.Reader)
+	_, inVariable := ScramUser("a", "${PASSWORD}", rand.Reader)
+	if inArgument == nil || inVariable == nil {
+		t.Errorf("in an argument: %v; in a variable: %v", inArgument, inVariable)
+	}
+}

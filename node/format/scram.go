@@ -12,6 +12,7 @@ import (
 	"github.com/gregorbroker/gregor/controller/records"
 	"github.com/gregorbroker/gregor/node/config"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
+	"github.com/gregorbroker/gregor/protocol/configs/properties"
 	"github.com/gregorbroker/gregor/protocol/security/sasl"
 )
 
@@ -37,7 +38,11 @@ func ParseScram(arg string, rnd io.Reader) (records.Record, error) {
 	if err != nil {
 		return nil, fmt.Errorf("--add-scram %s: %w", name, err)
 	}
-	return c.record(m, sasl.Hashes[name], rnd)
+	r, err := c.record(m, sasl.Hashes[name], rnd)
+	if err != nil {
+		return nil, fmt.Errorf("--add-scram %s: %w", name, err)
+	}
+	return r, nil
 }
 
 type credential struct {
@@ -96,6 +101,10 @@ func (c *credential) set(key, value string) (err error) {
 
 // record returns the keys that the server stores instead of the password (RFC 5802).
 func (c credential) record(mechanism int8, h sasl.Hash, rnd io.Reader) (_ records.Record, err error) {
+	if properties.HasPlaceholder(c.password) {
+		return nil, errors.New("the password has a placeholder ${…} that was not replaced, so anybody could guess it: " +
+			"write the password itself, or give the provider its value")
+	}
 	if c.salt == nil {
 		if c.salt, err = sasl.NewSalt(rnd); err != nil {
 			return nil, fmt.Errorf("random salt: %w", err)

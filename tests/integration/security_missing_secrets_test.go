@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -12,6 +13,20 @@ import (
 	"github.com/gregorbroker/gregor/tests/rig"
 	"github.com/gregorbroker/gregor/tests/rig/node"
 )
+
+func TestPasswordWithoutItsProviderIsRejected(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		const login = "listener.name.plaintext.plain.sasl.jaas.config=" + rig.PlainModule + `user_eve="${env:X}";`
+		if out := rig.Launch(t, "server", rig.Configuration(t, login), "--check").AwaitExit(1); !strings.Contains(out, "has no provider") {
+			t.Errorf("--check: %s", out)
+		}
+		srv := rig.StartAt(t, node.Place{Format: rig.LoginUsers}, rig.WithLogins(nil))
+		admin := kadm.NewClient(rig.Client(t, srv, kgo.SASL(rig.PlainUser("admin", "admin-secret"))))
+		if err := rig.SetBrokerConfigs(t, admin, login); !errors.Is(err, kerr.InvalidRequest) {
+			t.Errorf("as a dynamic value: %v", err)
+		}
+	})
+}
 
 // A node starts if a provider has no value for a secret. Kafka then accepts the placeholder as the secret; gregor accepts nothing.
 func TestProviderHasNoValueForSecrets(t *testing.T) {

@@ -15,11 +15,14 @@ type missingValue struct{ error }
 
 // placeholderError says why a placeholder in the property key was not replaced.
 type placeholderError struct {
-	key, placeholder string
+	key, placeholder string // the placeholder is "" if it may be a part of a secret
 	cause            error
 }
 
 func (e placeholderError) Error() string {
+	if e.placeholder == "" {
+		return e.key + ": " + e.cause.Error()
+	}
 	return e.key + ": " + e.placeholder + ": " + e.cause.Error()
 }
 
@@ -62,6 +65,8 @@ func (e placeholderError) effect() string {
 	switch {
 	case isJAASKey(e.key):
 		return "a random text takes its place, so nobody can log in with this value: give the provider the value, and restart"
+	case e.key == prop.GregorFormatScram.Name():
+		return "the node cannot format a new cluster"
 	case e.key == tokenSecretKey:
 		return "delegation tokens are off: give the provider the value, and restart"
 	}
@@ -74,7 +79,7 @@ func ExpandForNode(props map[string]string, env configs.Environment) (out map[st
 	if p, err = newProviders(props, env); err != nil {
 		return nil, nil, nil, err
 	}
-	out, missing = p.expand(props, func(string) bool { return true })
+	out, missing = p.expandForNode(props, func(string) bool { return true })
 	for _, e := range missing {
 		if !errors.As(e.cause, &missingValue{}) {
 			return nil, nil, nil, missing.Err()

@@ -88,16 +88,13 @@ func Expand(props map[string]string) (map[string]string, Providers, error) {
 // replaced. All other values stay as they are: their text appears in responses and error messages, so a
 // client could read files and environment variables of the node.
 func (p Providers) ExpandPasswords(props map[string]string) (map[string]string, error) {
-	out, errs := p.expand(props, func(key string) bool {
-		d, known := configs.Lookup(configs.Broker, key)
-		return known && d.Sensitive
-	})
+	out, errs := p.expandForNode(props, isPassword)
 	return out, errs.Err()
 }
 
 func (p Providers) expand(props map[string]string, selected func(key string) bool) (out map[string]string, errs Unresolved) {
 	out = maps.Clone(props)
-	for _, key := range slices.Sorted(maps.Keys(props)) {
+	for _, key := range sortedKeys(props) {
 		if !selected(key) || strings.HasPrefix(key, "config.providers") {
 			continue
 		}
@@ -118,6 +115,8 @@ func (p Providers) expand(props map[string]string, selected func(key string) boo
 	}
 	return out, errs
 }
+
+func sortedKeys(props map[string]string) []string { return slices.Sorted(maps.Keys(props)) }
 
 // joinDrive corrects the path and the key of ${file:C:/secrets:key}, which were split after the drive of Windows.
 func joinDrive(path, key string) (string, string) {

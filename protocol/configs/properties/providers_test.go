@@ -111,3 +111,39 @@ func TestProvidersOfADynamicConfiguration(t *testing.T) {
 		t.Errorf("%v, %v", got, err)
 	}
 }
+
+func TestSecretsWithPlaceholdersNeedTheirProviders(t *testing.T) {
+	const jaas = "listener.name.a.plain.sasl.jaas.config"
+	_, props := secrets(t)
+	t.Setenv("GREGOR_TEST_ODD", "${other:S3CRET}")
+	for _, c := range []struct {
+		key, value string
+		isRejected bool
+	}{
+		{jaas, `M required user_a="${env:GREGOR_TEST_RACK}" user_b="${other:S3CRET}";`, true},
+		{jaas, `M required user_a="${S3CRET}" user_b=${S3CRET};`, true},
+		{jaas, `M required user_a="x${secrets:/etc/a.properties:S3CRET}y";`, true},
+		{"delegation.token.secret.key", "${other:/schlüssel+1:S3CRET}", true},
+		{"ssl.key.password", "${S3CRET:-default}", true},
+		{"gregor.format.scram", "SCRAM-SHA-512=[name=a,password=${S3CRET}]", true},
+		{"rsm.config.storage.aws.secret.access.key", "${other:S3CRET}", true},
+		{jaas, `M required user_a="x${q:(!}7" user_b="a${b}c" user_c="${" user_d="d:}";`, false},
+		{jaas, `M required user_a="${env:GREGOR_TEST_ODD}";`, false},
+		{"broker.rack", "${other:S3CRET}", false},
+	} {
+		all := maps.Clone(props)
+		all[c.key] = c.value
+		_, _, _, err := ExpandForNode(all, os.LookupEnv)
+		if (err != nil) != c.isRejected || err != nil && strings.Contains(err.Error(), "S3CRET") {
+			t.Errorf("%s=%s: %v", c.key, c.value, err)
+		}
+		if c.key != jaas {
+			continue
+		}
+		p, _ := newProviders(props, os.LookupEnv)
+		stored, err := p.ExpandPasswords(map[string]string{jaas: c.value})
+		if (err != nil) != c.isRejected || c.isRejected && strings.Contains(stored[jaas], "S3CRET") {
+			t.Errorf("as a dynamic value, %s becomes %s: %v", c.value, stored[jaas], err)
+		}
+	}
+}
