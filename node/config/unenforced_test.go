@@ -76,6 +76,10 @@ func TestEachUnenforcedRestrictionNamesItsReplacement(t *testing.T) {
 		{oauthEntry + `oauth.username.claim="[secret].[name]";`, "nested claim"},
 		{oauthEntry + `oauth.valid.issuer.uri="secret";`, "set sasl.oauthbearer.expected.issuer"},
 		{oauthEntry + `oauth.check.audience="true";`, "set sasl.oauthbearer.expected.audience"},
+		{oauthEntry + `oauth.check.audience="true" oauth.client.id="secret";` + "\nsasl.oauthbearer.expected.audience=b",
+			"set sasl.oauthbearer.expected.audience"},
+		{oauthEntry + `oauth.ssl.endpoint.identification.algorithm="";`, "its host name"},
+		{plainEntry + `oauth.token.endpoint.uri="secret";`, "move them to OAUTHBEARER"},
 		{oauthEntry + `oauth.introspection.endpoint.uri="secret";`, "connections.max.reauth.ms"},
 		{oauthEntry + `oauth.ssl.truststore.password="secret";`, "set the option ssl.truststore.password"},
 		{oauthEntry + `unsecuredValidatorRequiredScope="secret";`, "gregor.oauthbearer.required.claims"},
@@ -118,6 +122,8 @@ func TestCommonConfigurationsHaveNothingUnenforced(t *testing.T) {
 		"stored:listener.name.plaintext.connections.max.reauth.ms=1000\n" +
 			"stored:listener.name.gone.sasl.oauthbearer.scope=a",
 		oauthEntry + `oauth.username.claim="['user.name']";` + "\nsasl.oauthbearer.sub.claim.name=user.name",
+		oauthEntry + `oauth.check.audience="true" oauth.client.id="a" oauth.token.endpoint.uri="u" ` +
+			`oauth.ssl.endpoint.identification.algorithm="https";` + "\nsasl.oauthbearer.expected.audience=b,a",
 		"metric.reporters=io.example.Mine\nlistener.name.gone.principal.builder.class=io.example.Mine",
 	} {
 		if got := unenforcedWith(t, text); got != "" {

@@ -1,24 +1,36 @@
 package configs
 
 import (
+	"encoding/csv"
 	"fmt"
 	"slices"
 	"strings"
 )
 
 // ParseRequiredClaim reads an element of gregor.oauthbearer.required.claims, which is name=value or name=one|other.
+// A value that contains a bar is in double quotes.
 func ParseRequiredClaim(text string) (name string, values []string, err error) {
 	name, list, _ := strings.Cut(text, "=")
-	for value := range strings.SplitSeq(list, "|") {
-		values = append(values, trim(value))
+	r := csv.NewReader(strings.NewReader(strings.ReplaceAll(trim(list), "\n", " ")))
+	r.Comma, r.TrimLeadingSpace = '|', true
+	values, err = r.Read()
+	for i := range values {
+		values[i] = trim(values[i])
 	}
 	name = trim(name)
 	isExpression := strings.HasPrefix(name, "@") || strings.HasPrefix(list, "=") || strings.HasSuffix(name, "!")
-	if name == "" || isExpression || slices.Contains(values, "") {
-		return "", nil, fmt.Errorf("%q is not a claim with its values: write name=value, or name=one|other", text)
+	if err != nil || name == "" || isExpression || slices.Contains(values, "") {
+		return "", nil, fmt.Errorf(`%q is not a claim with its values: write name=value, name=one|other, or name="with|bar"`, text)
+	}
+	isPrefix := func(value string) bool { return slices.Contains(auth0Prefixes, value) }
+	if name == "sub" && slices.ContainsFunc(values[:len(values)-1], isPrefix) {
+		return "", nil, fmt.Errorf(`%q matches no subject of Auth0, because a bar separates values: write sub="auth0|123"`, text)
 	}
 	return name, values, nil
 }
+
+// auth0Prefixes are common beginnings of Auth0's subjects, before the first bar.
+var auth0Prefixes = []string{"auth0", "google-oauth2", "samlp", "waad", "windowslive"}
 
 // claimList accepts a List whose elements ParseRequiredClaim can read.
 type claimList struct{}

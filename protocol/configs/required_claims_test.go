@@ -17,3 +17,19 @@ func TestRequiredClaimsWithDistinguishedNames(t *testing.T) {
 		}
 	}
 }
+
+func TestValuesOfARequiredClaim(t *testing.T) {
+	for text, want := range map[string]string{
+		"role = reader |\n writer":       "reader,writer",
+		`sub="auth0|1"| "samlp|a|b"|ann`: "auth0|1,samlp|a|b,ann",
+		"provider=auth0|okta":            "auth0,okta",
+		"sub=auth0|1":                    "",
+		`sub="auth0|1`:                   "",
+		"sub=a|":                         "",
+		"sub":                            "",
+	} {
+		if _, values, err := ParseRequiredClaim(text); strings.Join(values, ",") != want || (err == nil) != (want != "") {
+			t.Errorf("%s: %q, %v", text, values, err)
+		}
+	}
+}

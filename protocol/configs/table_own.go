@@ -28,7 +28,7 @@ var ownKeys = []row{
 	{"gregor.ssl.crl.location", String, null, nil, Medium, PerBroker, acts | internal,
 		"File with certificate revocation lists in PEM or DER. If it is set, each certificate of a peer needs a current list of its issuer. It is reloaded like the trust store."},
 	{"gregor.oauthbearer.required.claims", List, "", claimList{}, Medium, ReadOnly, acts | internal,
-		"Claims that an access token must all have, such as tenant=ours,realm_access.roles=reader|writer. A claim that is a list must contain one of the values."},
+		"Claims that an access token must all have, such as tenant=ours,realm_access.roles=reader|writer. A claim that is a list must contain one of the values. Write a value with a bar in double quotes."},
 	{"gregor.audit.log.failure", String, "refuse", oneOf("refuse", "count"), Low, ReadOnly, acts | internal,
 		"What happens to a change that cannot be written to the audit log: refuse it, or make it and count the missing line."},
 	{"gregor.client.metrics.otlp.url", String, null, webAddress{}, Low, ReadOnly, acts | internal,

@@ -189,6 +189,31 @@ func TestRequiredClaimsAndDynamicSessionLimit(t *testing.T) {
 	})
 }
 
+// Keycloak's token for a service has no user name, and may have an empty scope.
+func TestTokenOfAServiceLogsInByStrimzisFallbackClaim(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		issuer, err := certs.NewIssuer("1")
+		rig.Must(t, err)
+		keys := filepath.Join(t.TempDir(), "keys")
+		rig.Must(t, os.WriteFile(keys, issuer.Keys, 0o600))
+		srv := rig.StartAt(t, node.Place{Format: rig.LoginUsers}, rig.WithLogins(map[string]string{
+			"sasl.enabled.mechanisms":            "PLAIN,SCRAM-SHA-512,OAUTHBEARER",
+			"sasl.oauthbearer.jwks.endpoint.url": "file://" + keys, "sasl.oauthbearer.sub.claim.name": "username",
+			"sasl.oauthbearer.expected.issuer": "https://id.example", "sasl.oauthbearer.expected.audience": "kafka",
+			"gregor.oauthbearer.required.claims": `sub="auth0|1"`,
+			"listener.name.plaintext.oauthbearer.sasl.jaas.config": "org.apache.kafka.common.security.oauthbearer." +
+				`OAuthBearerLoginModule required oauth.fallback.username.claim="client_id";`}))
+		for subject, want := range map[string]error{"auth0|1": nil, "1": kerr.SaslAuthenticationFailed} {
+			token, err := issuer.Token(map[string]any{"sub": subject, "client_id": "shop", "scope": ""})
+			rig.Must(t, err)
+			_, err = rig.OpenSession(t, srv.Addr()).LogIn(sasl.OAuthBearer, sasl.NewOAuthBearerClient(token))
+			if !errors.Is(err, want) {
+				t.Errorf("%s: %v, want %v", subject, err, want)
+			}
+		}
+	})
+}
+
 func TestDynamicMappingRulesNameTheClients(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
 		ca, id := rig.NewCA(t)

@@ -48,6 +48,9 @@ func (b *Builder) oauthBearer(s scope) (sasl.Mechanism, error) {
 		return nil, err
 	}
 	r.Keys = keys.Find
+	if r.Fallback, err = s.fallbackName(); err != nil {
+		return nil, err
+	}
 	return sasl.NewOAuthBearer(r.Validate), nil
 }
 

@@ -12,8 +12,9 @@ import (
 	"github.com/gregorbroker/gregor/protocol/security/sasl"
 )
 
-// UnenforcedOptions returns a line for each option of a listener's login modules that may restrict access, and that
-// gregor does not apply. An unknown option counts, because a plug-in may read it. No line contains a value.
+// UnenforcedOptions returns a line for each option of a listener's login modules that gregor does not apply, and that
+// may restrict access or that clients depend on. An unknown option counts, because a plug-in may read it. No line
+// contains a value.
 func UnenforcedOptions(v *configs.Values, listener string) (lines []string) {
 	ofListener := scope{values: v, listener: listener}
 	for _, mechanism := range v.List(specific(ofListener, prop.SASLEnabledMechanisms)) {
@@ -23,8 +24,7 @@ func UnenforcedOptions(v *configs.Values, listener string) (lines []string) {
 			continue
 		}
 		for _, m := range section.modules {
-			// A file has the modules of all mechanisms. Users and passwords of a foreign module let nobody in.
-			if m.Class == modules[mechanism] || mechanism == sasl.OAuthBearer && isForeignModule(m) {
+			if s.readsOptionsOf(m) {
 				lines = append(lines, s.unenforcedIn(section.place, m.Options)...)
 			}
 		}
@@ -34,6 +34,12 @@ func UnenforcedOptions(v *configs.Values, listener string) (lines []string) {
 		}
 	}
 	return lines
+}
+
+// readsOptionsOf reports whether a module is for the mechanism. A file has the modules of all mechanisms. Users and
+// passwords of a foreign module let nobody in.
+func (s scope) readsOptionsOf(m sasl.LoginModule) bool {
+	return m.Class == modules[s.mechanism] || s.mechanism == sasl.OAuthBearer && isForeignModule(m)
 }
 
 func (s scope) unenforcedIn(place string, options map[string]string) (lines []string) {
@@ -62,8 +68,16 @@ func (s scope) fixFor(option string, options map[string]string) string {
 		return s.fixForNameClaim(value)
 	case "oauth.check.audience":
 		audiences := s.values.List(specific(s, prop.SASLOauthbearerExpectedAudience))
-		return unless(!isOn || len(audiences) > 0,
+		id := options["oauth.client.id"]
+		return unless(!isOn || slices.Contains(audiences, id) || id == "" && len(audiences) > 0,
 			"set sasl.oauthbearer.expected.audience to the value of oauth.client.id")
+	case "oauth.token.endpoint.uri", "oauth.jwks.endpoint.uri":
+		return unless(s.mechanism != sasl.Plain, "clients that send their OAuth credentials with PLAIN are "+
+			"rejected; move them to OAUTHBEARER, and then remove the option")
+	case "oauth.ssl.endpoint.identification.algorithm":
+		_, isReplaced := options["ssl.endpoint.identification.algorithm"]
+		return unless(isReplaced || value != "", "the provider's keys cannot be read unless its certificate has "+
+			"its host name; remove the option if it has, or else set the option ssl.endpoint.identification.algorithm")
 	case "oauth.check.issuer":
 		issuer := s.values.String(specific(s, prop.SASLOauthbearerExpectedIssuer))
 		return unless(!isOn || issuer != "", "set sasl.oauthbearer.expected.issuer")
@@ -95,33 +109,32 @@ func (s scope) unlessEqual(key prop.String, value string) string {
 	return fmt.Sprintf("set %s to its value", specific(s, key))
 }
 
-// fixForNameClaim reads Strimzi's notation, in which ['a.b'] is one claim, and [a].[b] is a claim in an object.
-func (s scope) fixForNameClaim(path string) string {
+func (s scope) fixForNameClaim(text string) string {
 	key := specific(s, prop.SASLOauthbearerSubClaimName)
-	switch {
-	case !strings.HasPrefix(path, "["):
-		return s.unlessEqual(prop.SASLOauthbearerSubClaimName, path)
-	case strings.Count(path, "[") > 1:
+	switch path := claimPath(text); {
+	case !strings.HasPrefix(text, "["):
+		return s.unlessEqual(prop.SASLOauthbearerSubClaimName, text)
+	case len(path) > 1:
 		return fmt.Sprintf("gregor reads no name from a nested claim; let the provider copy it to the top level, "+
 			"set %s to that claim, and then remove the option", key)
-	case s.values.String(key) != strings.Trim(path, "[]'\" "):
+	case s.values.String(key) != path[0]:
 		return fmt.Sprintf("set %s to its value without the brackets and quotes", key)
 	}
 	return ""
 }
 
-// harmlessOptions are applied by gregor, concern only the node's own login, or can only admit more clients.
+// harmlessOptions are applied by gregor, concern only the node's own login, or do not decide who may log in.
 // A name that ends with a star is a prefix.
 var harmlessOptions = strings.Fields(`
 	username password user_* tokenauth serviceName scramUsers secondPassword revision
 	clientId clientSecret scope extension_* ssl.* unsecuredLogin* metadataServerUrls
 	debug principal useKeyTab keyTab storeKey useTicketCache ticketCache renewTGT doNotPrompt refreshKrb5Config
 	isInitiator useFirstPass tryFirstPass storePass clearPass client renewTicket
-	oauth.client.* oauth.token.endpoint.uri oauth.scope oauth.audience oauth.access.token oauth.access.token.location
+	oauth.client.* oauth.scope oauth.audience oauth.access.token oauth.access.token.location
 	oauth.access.token.is.jwt oauth.refresh.token* oauth.password.grant.* oauth.max.token.expiry.seconds
 	oauth.sasl.extension.* oauth.jwks.* oauth.fallback.username.* oauth.groups.claim* oauth.config.id
 	oauth.connect.timeout.seconds oauth.read.timeout.seconds oauth.http.* oauth.enable.metrics oauth.fail.fast
-	oauth.include.accept.header oauth.ssl.endpoint.identification.algorithm oauth.ssl.secure.random.implementation`)
+	oauth.include.accept.header oauth.ssl.secure.random.implementation`)
 
 func isHarmless(option string) bool {
 	return slices.ContainsFunc(harmlessOptions, func(name string) bool {
@@ -132,13 +145,18 @@ func isHarmless(option string) bool {
 
 // strimziEnvironment returns the restrictions that Strimzi's plug-in would read from system properties and variables.
 func strimziEnvironment(env configs.Environment) map[string]string {
-	options, system := map[string]string{}, env.JavaProperties()
+	options := map[string]string{}
 	for option := range strings.FieldsSeq(`oauth.valid.issuer.uri oauth.username.claim oauth.username.prefix
 		oauth.check.audience oauth.check.access.token.type oauth.custom.claim.check oauth.introspection.endpoint.uri`) {
-		variable := strings.ToUpper(strings.ReplaceAll(option, ".", "_"))
-		if value := cmp.Or(system[option], env.Get(variable), env.Get(option)); value != "" {
+		if value := strimziVariable(env, option); value != "" {
 			options[option] = value
 		}
 	}
 	return options
+}
+
+// strimziVariable returns the value that replaces an option of the login module, or "".
+func strimziVariable(env configs.Environment, option string) string {
+	variable := strings.ToUpper(strings.ReplaceAll(option, ".", "_"))
+	return cmp.Or(env.JavaProperties()[option], env.Get(variable), env.Get(option))
 }

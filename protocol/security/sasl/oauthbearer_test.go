@@ -80,7 +80,8 @@ func TestAccessTokens(t *testing.T) {
 		"foreign audience":  {sign(t, key, jose.ES256, "k1", with("aud", "x")), "audience"},
 		"no audience":       {sign(t, key, jose.ES256, "k1", with("aud", nil)), "audience"},
 		"no subject":        {sign(t, key, jose.ES256, "k1", with("sub", " ")), "sub, which names the client"},
-		"scope twice":       {sign(t, key, jose.ES256, "k1", with("scope", []string{"a", "a"})), "scope"},
+		"scope twice":       {sign(t, key, jose.ES256, "k1", with("scope", []string{"a", "a"})), ""},
+		"empty scope":       {sign(t, key, jose.ES256, "k1", with("scope", "")), ""},
 		"foreign key":       {sign(t, newKey(t), jose.ES256, "k1", good), "no key"},
 		"unknown key id":    {sign(t, key, jose.ES256, "k2", good), "no key"},
 		"HMAC":              {sign(t, []byte(strings.Repeat("k", 32)), jose.HS256, "k1", good), "not a JWT"},
@@ -133,6 +134,28 @@ func FuzzOAuthBearer(f *testing.F) {
 			t.Fatal("logged in without a token")
 		}
 	})
+}
+
+func TestFallbackName(t *testing.T) {
+	key := newKey(t)
+	rules := TokenRules{SubjectClaim: "name", Fallback: FallbackName{Path: []string{"client", "id"}, Prefix: "app-"},
+		Keys: func(string) []jose.JSONWebKey { return []jose.JSONWebKey{{Key: &key.PublicKey}} }}
+	for _, c := range []struct {
+		name, client any
+		want         string
+	}{
+		{"ann", map[string]any{"id": "shop"}, "ann"},
+		{nil, map[string]any{"id": "shop"}, "app-shop"},
+		{"", map[string]any{"id": "shop"}, ""},
+		{nil, map[string]any{"id": " "}, ""},
+		{nil, "shop", ""},
+	} {
+		claims := map[string]any{"name": c.name, "client": c.client, "iat": 0, "exp": tokenTime/1000 + 60}
+		who, err := rules.Validate(sign(t, key, jose.ES256, "", claims), tokenTime)
+		if who.Principal.Name != c.want || (err == nil) != (c.want != "") {
+			t.Errorf("%+v: %v, %v", c, who, err)
+		}
+	}
 }
 
 func TestRequiredClaims(t *testing.T) {

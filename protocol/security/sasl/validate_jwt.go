@@ -27,12 +27,19 @@ type TokenRules struct {
 	// SubjectClaim is the name of the claim that identifies the client. ScopeClaim is the name of the
 	// claim with the client's scopes.
 	SubjectClaim, ScopeClaim string
+	Fallback                 FallbackName
 	// GroupsClaim is the name of the claim with the client's groups; "" for none.
 	GroupsClaim string
 	// Skew is the allowed difference between the clocks.
 	Skew time.Duration
 	// Required are the claims that a token must all have.
 	Required []RequiredClaim
+}
+
+// FallbackName names the client of a token that has no SubjectClaim. The zero value names nobody.
+type FallbackName struct {
+	Path   []string // the names of the objects around the claim, and then its own
+	Prefix string
 }
 
 // RequiredClaim is a claim that must be one of the values, or be a list that contains one.
@@ -63,14 +70,11 @@ func (r *TokenRules) Validate(token string, now int64) (Identity, error) {
 	if err := r.checkOrigin(claims); err != nil {
 		return Identity{}, err
 	}
-	if err := checkScopes(claims[r.ScopeClaim]); err != nil {
-		return Identity{}, fmt.Errorf("claim %s: %w", r.ScopeClaim, err)
-	}
 	if err := r.checkRequired(payload); err != nil {
 		return Identity{}, err
 	}
-	name, _ := claims[r.SubjectClaim].(string)
-	if name = strings.TrimSpace(name); name == "" {
+	name := r.nameIn(claims)
+	if name == "" {
 		return Identity{}, fmt.Errorf("claim %s, which names the client, is missing", r.SubjectClaim)
 	}
 	who := principal.Principal{Type: principal.User, Name: name}
@@ -80,6 +84,23 @@ func (r *TokenRules) Validate(token string, now int64) (Identity, error) {
 		}
 	}
 	return Identity{Principal: who, Expires: expires}, nil
+}
+
+// nameIn returns the name of the client, or "".
+func (r *TokenRules) nameIn(claims map[string]any) string {
+	claim, prefix := claims[r.SubjectClaim], ""
+	if claim == nil { // a user who can empty the claim must not get another name
+		claim, prefix = claims, r.Fallback.Prefix
+		for _, name := range r.Fallback.Path {
+			object, _ := claim.(map[string]any)
+			claim = object[name]
+		}
+	}
+	name, _ := claim.(string)
+	if name = strings.TrimSpace(name); name == "" {
+		return ""
+	}
+	return prefix + name
 }
 
 // checkRequired decodes the claims with exact numbers, because a rounded id may equal that of another tenant.
@@ -210,16 +231,6 @@ func (r *TokenRules) checkOrigin(claims map[string]any) error {
 		}
 	}
 	return errors.New("the token is for another audience")
-}
-
-func checkScopes(claim any) error {
-	scopes := texts(claim)
-	for i, s := range scopes {
-		if strings.TrimSpace(s) == "" || slices.Contains(scopes[:i], s) {
-			return errors.New("a scope is empty, or there twice")
-		}
-	}
-	return nil
 }
 
 // texts returns the strings of a claim that is a string or a list of strings.
