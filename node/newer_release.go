@@ -12,13 +12,23 @@ import (
 	"github.com/gregorbroker/gregor/node/toonew"
 )
 
-// CheckMetadata returns an error if the node's metadata needs a newer release, and warnings if it cannot tell.
-// It changes no file, so that the newer release finds the folder as it has left it.
-//
-// The folder may be behind the cluster, which may have committed a level since, or lowered it. So CheckMetadata asks
-// the controllers, but only after it has found something.
+// CheckMetadata returns an error if the node's metadata does not fit this release or the configured quorum, and
+// warnings if it cannot tell. It changes no file, so that a newer release finds the folder as it has left it.
 func CheckMetadata(ctx context.Context, o Options) (warnings []string, _ error) {
 	o = o.withDefaults()
+	warnings, err := checkLevels(ctx, o)
+	if err != nil {
+		return nil, err
+	}
+	aboutVoters, err := checkStaticVoters(ctx, o)
+	return append(warnings, aboutVoters...), err
+}
+
+// checkLevels returns an error if the node's metadata needs a newer release.
+//
+// The folder may be behind the cluster, which may have committed a level since, or lowered it. So checkLevels asks
+// the controllers, but only after it has found something.
+func checkLevels(ctx context.Context, o Options) (warnings []string, _ error) {
 	dir := o.Config.MetadataDir
 	found, err := toonew.Find(o.FS, dir, len(o.Config.Voters) == 1)
 	if err != nil { // the quorum decides what damage means

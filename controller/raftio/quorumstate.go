@@ -106,6 +106,20 @@ func decodeQuorumState(b []byte) (raft.HardState, error) {
 	return h, nil
 }
 
+// decodeStaticVoters returns the voters in a file of format version 0, and nothing for any other content.
+func decodeStaticVoters(b []byte) (voters []ids.NodeID) {
+	var state stateV0
+	if json.Unmarshal(b, &state) != nil || state.CurrentVoters == nil {
+		return nil
+	}
+	for _, v := range *state.CurrentVoters {
+		if v.VoterID != nil {
+			voters = append(voters, ids.NodeID(*v.VoterID))
+		}
+	}
+	return voters
+}
+
 // loadElection reads quorum-state and flushes the folder. A process that was killed may have renamed
 // the file without flushing the folder. Without the flush here, a power cut could then restore the
 // older file.

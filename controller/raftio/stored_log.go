@@ -27,6 +27,8 @@ type StoredLog struct {
 	Damage     error         // why the folder may have had later records, or nil
 	OneVoter   bool          // the quorum has one voter, so it commits every record
 	KRaft      raft.KRaftAt  // the last level of kraft.version; it is also valid while Batches runs
+	// StaticVoters are those that were configured at the node's last election with kraft.version 0.
+	StaticVoters []ids.NodeID
 
 	// LatestSnapshotOnly makes a damaged snapshot an error of Batches, which then reads it once instead of twice.
 	LatestSnapshotOnly bool
@@ -172,6 +174,7 @@ func (l *StoredLog) readMarks() {
 	b, _ := vfs.ReadFile(s.fs, s.dir+"/"+quorumStateFile, maxQuorumState)
 	election, _ := decodeQuorumState(b)
 	l.Epoch = max(l.Epoch, election.Epoch)
+	l.StaticVoters = decodeStaticVoters(b)
 }
 
 // segmentsFrom returns the names of the segments that may have the given offset or later ones.

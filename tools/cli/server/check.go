@@ -54,10 +54,10 @@ func (f serverFlags) checkConfiguration(out io.Writer, file string) error {
 		if invalid = err; cfg != nil {
 			c.Warnings, c.Quorum = append(append(c.Warnings, cfg.MissingValues()...), web.warnings()...), s.describeQuorum(cfg)
 			c.Warnings = append(c.Warnings, node.CheckJMX(cfg)...)
-			doubts, tooNew := node.CheckMetadata(context.Background(), node.Options{Config: cfg})
+			doubts, unusable := node.CheckMetadata(context.Background(), node.Options{Config: cfg})
 			tolerated, unenforced := node.CheckRestrictions(node.Options{Config: cfg})
 			c.Warnings = append(append(c.Warnings, doubts...), tolerated...)
-			invalid = errors.Join(node.CheckSecurity(cfg), unenforced, err, tooNew)
+			invalid = errors.Join(node.CheckSecurity(cfg), unenforced, err, unusable)
 		}
 	}
 	if c.Valid = invalid == nil; asJSON {
