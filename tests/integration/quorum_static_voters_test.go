@@ -26,10 +26,6 @@ func TestVoterOfAStaticQuorumNeedsItsVoters(t *testing.T) {
 		leader, _ := q.Leader(q.Controllers...)
 		follower := q.Controllers.Without(leader)[0]
 		const refusal = "static quorum of the controllers [100 101 102]"
-		checked := rig.Launch(t, "server", follower.Config(), "--check", "--override", noVoters, "--override", bootstrap)
-		if out := checked.AwaitExit(1); !strings.Contains(out, refusal) {
-			t.Errorf("--check: %s", out)
-		}
 		expectUpgrade(q, true) // the leader now knows the directories of all voters
 		rig.Must(t, follower.Kill())
 		if err := follower.Start(noVoters, bootstrap); err == nil || !strings.Contains(err.Error(), refusal) {

@@ -17,8 +17,8 @@ import (
 func TestPasswordWithoutItsProviderIsRejected(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
 		const login = "listener.name.plaintext.plain.sasl.jaas.config=" + rig.PlainModule + `user_eve="${env:X}";`
-		if out := rig.Launch(t, "server", rig.Configuration(t, login), "--check").AwaitExit(1); !strings.Contains(out, "has no provider") {
-			t.Errorf("--check: %s", out)
+		if out := rig.Launch(t, "server", rig.Configuration(t, login)).AwaitExit(1); !strings.Contains(out, "has no provider") {
+			t.Errorf("the start: %s", out)
 		}
 		srv := rig.StartAt(t, node.Place{Format: rig.LoginUsers}, rig.WithLogins(nil))
 		admin := kadm.NewClient(rig.Client(t, srv, kgo.SASL(rig.PlainUser("admin", "admin-secret"))))
