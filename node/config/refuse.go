@@ -61,9 +61,6 @@ func (n *Node) refuseGroupsClaim() error {
 	return nil
 }
 
-// ExporterListener is the name of the JMX exporter's port in listener.name.jmx_exporter.gregor.ssl.crl.location.
-const ExporterListener = "JMX_EXPORTER"
-
 // refuseMisplacedChecks returns an error if a key that rejects clients has a prefix with which it applies to nothing.
 func (n *Node) refuseMisplacedChecks() error {
 	protocols, _ := n.Values.ProtocolMap() // Load has validated it

@@ -121,7 +121,7 @@ func serve(ctx context.Context, o node.Options, start startFunc, web *nodeConsol
 		ctx = context.Background()
 	}
 	var hangup chan os.Signal
-	if cfg.UsesTLS() || web.usesTLS() || cfg.Values.String(prop.GregorAuditLogFile) != "" {
+	if cfg.UsesTLS() || web.usesTLS() || cfg.HasExporterLists() || cfg.Values.String(prop.GregorAuditLogFile) != "" {
 		hangup = make(chan os.Signal, 1)
 	}
 	ctx, forget := stopOnSignal(ctx, log.Logger, hangup)
