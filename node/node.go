@@ -258,7 +258,7 @@ func (n *Node) Reload() {
 	if n.audit != nil {
 		n.audit.Rotate()
 	}
-	if listeners, _ := n.certificates.present(); len(listeners) > 0 {
+	if listeners, _ := n.certificates.present(); len(listeners)+len(n.certificates.exporterPorts()) > 0 {
 		n.log.Info("Reloading the certificates")
 		ctx, cancel := context.WithTimeout(context.Background(), reloadWait)
 		defer cancel()

@@ -1,25 +1,28 @@
 package configs
 
 import (
-	"encoding/csv"
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/gregorbroker/gregor/internal/lazyregexp"
 )
 
 // ParseRequiredClaim reads an element of gregor.oauthbearer.required.claims, which is name=value or name=one|other.
 // A value that contains a bar is in double quotes.
 func ParseRequiredClaim(text string) (name string, values []string, err error) {
 	name, list, _ := strings.Cut(text, "=")
-	r := csv.NewReader(strings.NewReader(strings.ReplaceAll(trim(list), "\n", " ")))
-	r.Comma, r.TrimLeadingSpace = '|', true
-	values, err = r.Read()
-	for i := range values {
-		values[i] = trim(values[i])
-	}
+	rest := claimValue.ReplaceAllStringFunc("|"+list, func(found string) string {
+		value := trim(found[1:])
+		if strings.HasPrefix(value, `"`) {
+			value = value[1 : len(value)-1]
+		}
+		values = append(values, value)
+		return ""
+	})
 	name = trim(name)
 	isExpression := strings.HasPrefix(name, "@") || strings.HasPrefix(list, "=") || strings.HasSuffix(name, "!")
-	if err != nil || name == "" || isExpression || slices.Contains(values, "") {
+	if rest != "" || name == "" || isExpression || slices.Contains(values, "") {
 		return "", nil, fmt.Errorf(`%q is not a claim with its values: write name=value, name=one|other, or name="with|bar"`, text)
 	}
 	isPrefix := func(value string) bool { return slices.Contains(auth0Prefixes, value) }
@@ -28,6 +31,9 @@ func ParseRequiredClaim(text string) (name string, values []string, err error) {
 	}
 	return name, values, nil
 }
+
+// claimValue matches a bar and the value after it.
+var claimValue = lazyregexp.New(`\|\s*(?:"[^"]*"\s*|[^|"\s][^|]*)`)
 
 // auth0Prefixes are common beginnings of Auth0's subjects, before the first bar.
 var auth0Prefixes = []string{"auth0", "google-oauth2", "samlp", "waad", "windowslive"}

@@ -25,6 +25,9 @@ func TestValuesOfARequiredClaim(t *testing.T) {
 		"provider=auth0|okta":            "auth0,okta",
 		"sub=auth0|1":                    "",
 		`sub="auth0|1`:                   "",
+		`sub="a"b`:                       "",
+		`sub= "a`:                        "",
+		"sub=a||b":                       "",
 		"sub=a|":                         "",
 		"sub":                            "",
 	} {

@@ -6,12 +6,9 @@ import (
 	"math/big"
 	"slices"
 	"time"
-
-	"golang.org/x/crypto/cryptobyte"
-	der "golang.org/x/crypto/cryptobyte/asn1"
 )
 
-// revokedEntries are the serial numbers in a list, in DER. An entry needs 8 bytes besides its number, and no pointer.
+// revokedEntries are the serial numbers in a list. An entry needs 9 bytes besides its number, and no pointer.
 type revokedEntries struct {
 	serials []byte
 	sorted  []span // the parts of serials, in the order of their bytes
@@ -24,22 +21,19 @@ type span struct{ from, to uint32 }
 func (e *revokedEntries) at(s span) []byte { return e.serials[s.from:s.to] }
 
 // parseEntries ignores the extensions of entries, because in Java none of them makes a certificate valid.
-func parseEntries(entries cryptobyte.String, issued time.Time) (revokedEntries, error) {
-	e := revokedEntries{scheduled: map[string]time.Time{}}
-	var number big.Int
-	for !entries.Empty() {
-		var entry, serial cryptobyte.String
-		var date time.Time
-		if !entries.ReadASN1(&entry, der.SEQUENCE) || !entry.ReadASN1Element(&serial, der.INTEGER) {
+func parseEntries(entries []byte, issued time.Time) (e revokedEntries, err error) {
+	e.scheduled = map[string]time.Time{}
+	var entry struct {
+		Number *big.Int
+		Date   time.Time
+	}
+	for len(entries) > 0 {
+		if entries, err = asn1.Unmarshal(entries, &entry); err != nil {
 			return e, errInvalidList
 		}
-		read := serial
-		isShortest := read.ReadASN1Integer(&number) // another encoding would match no certificate
-		if !isShortest || !readTime(&entry, &date) {
-			return e, errInvalidList
-		}
-		if date.After(issued) {
-			e.scheduled[string(serial)] = date
+		serial := serialBytes(entry.Number)
+		if entry.Date.After(issued) {
+			e.scheduled[string(serial)] = entry.Date
 			continue
 		}
 		from := len(e.serials)
@@ -50,15 +44,11 @@ func parseEntries(entries cryptobyte.String, issued time.Time) (revokedEntries, 
 	return e, nil
 }
 
-func readTime(from *cryptobyte.String, t *time.Time) bool {
-	if from.PeekASN1Tag(der.UTCTime) {
-		return from.ReadASN1UTCTime(t)
-	}
-	return from.ReadASN1GeneralizedTime(t)
-}
+// serialBytes includes the sign, because some CAs issue negative numbers.
+func serialBytes(number *big.Int) []byte { return append(number.Bytes(), byte(number.Sign())) }
 
 func (e *revokedEntries) revokes(number *big.Int, now time.Time) bool {
-	serial, _ := asn1.Marshal(number) // it fails only for nil
+	serial := serialBytes(number)
 	_, isListed := slices.BinarySearchFunc(e.sorted, serial, func(s span, serial []byte) int {
 		return bytes.Compare(e.at(s), serial)
 	})

@@ -2,14 +2,12 @@ package tlsconfig
 
 import (
 	"crypto/x509"
+	"encoding/asn1"
 	"errors"
 	"fmt"
 	"slices"
 	"sync"
 	"time"
-
-	"golang.org/x/crypto/cryptobyte"
-	der "golang.org/x/crypto/cryptobyte/asn1"
 )
 
 // listSkew is the time for which a list is used before it was issued and after its next update was due, as in Java.
@@ -59,40 +57,40 @@ func parseRevocationList(encoded []byte) (*revocationList, error) {
 // takeApart returns the signed part of a list, its entries, and a copy of the list without them. crypto/x509 would
 // need 25 times the size of the entries. The copy has version 2, because crypto/x509 rejects version 1, which
 // `openssl ca` writes if it has no file with CRL numbers.
-func takeApart(encoded cryptobyte.String) (signed, entries cryptobyte.String, withoutEntries []byte, err error) {
-	var outer, fields cryptobyte.String
-	if !encoded.ReadASN1(&outer, der.SEQUENCE) || !outer.ReadASN1Element(&signed, der.SEQUENCE) {
+func takeApart(encoded []byte) (signed, entries, withoutEntries []byte, err error) {
+	var outer struct{ Signed, Algorithm, Signature asn1.RawValue }
+	if _, err := asn1.Unmarshal(encoded, &outer); err != nil {
 		return nil, nil, nil, errInvalidList
 	}
-	whole := signed
-	whole.ReadASN1(&fields, der.SEQUENCE)
 	var kept []byte
-	if !fields.PeekASN1Tag(der.INTEGER) {
-		kept = []byte{byte(der.INTEGER), 1, 1}
+	fields := outer.Signed.Bytes
+	if len(fields) > 0 && fields[0] != asn1.TagInteger {
+		kept = []byte{asn1.TagInteger, 1, 1}
 	}
-	for sequences := 0; !fields.Empty(); {
-		var field cryptobyte.String
-		var tag der.Tag
-		if !fields.ReadAnyASN1Element(&field, &tag) {
+	for sequences := 0; len(fields) > 0; {
+		var field asn1.RawValue
+		if fields, err = asn1.Unmarshal(fields, &field); err != nil {
 			return nil, nil, nil, errInvalidList
 		}
-		if tag == der.SEQUENCE {
+		isSequence := field.Class == asn1.ClassUniversal && field.Tag == asn1.TagSequence
+		if isSequence {
 			sequences++
 		}
-		if tag == der.SEQUENCE && sequences == 3 { // the entries follow the algorithm and the issuer
-			field.ReadASN1(&entries, der.SEQUENCE)
+		if isSequence && sequences == 3 { // the entries follow the algorithm and the issuer
+			entries = field.Bytes
 		} else {
-			kept = append(kept, field...)
+			kept = append(kept, field.FullBytes...)
 		}
 	}
-	return signed, entries, encode(der.SEQUENCE, encode(der.SEQUENCE, kept), outer), nil
+	withoutEntries = compound(asn1.TagSequence, compound(asn1.TagSequence, kept), outer.Algorithm.FullBytes,
+		outer.Signature.FullBytes)
+	return outer.Signed.FullBytes, entries, withoutEntries, nil
 }
 
-// encode returns an element of DER.
-func encode(tag der.Tag, content ...[]byte) []byte {
-	var b cryptobyte.Builder
-	b.AddASN1(tag, func(b *cryptobyte.Builder) { b.AddBytes(slices.Concat(content...)) })
-	return b.BytesOrPanic() // it fails only for 4 GiB
+// compound returns a sequence or a set in DER.
+func compound(tag int, elements ...[]byte) []byte {
+	der, _ := asn1.Marshal(asn1.RawValue{Tag: tag, IsCompound: true, Bytes: slices.Concat(elements...)}) // it cannot fail
+	return der
 }
 
 func (l *revocationList) isFromFuture(now time.Time) bool {

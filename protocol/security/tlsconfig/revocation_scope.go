@@ -9,8 +9,6 @@ import (
 	"strconv"
 	"strings"
 
-	der "golang.org/x/crypto/cryptobyte/asn1"
-
 	"github.com/gregorbroker/gregor/internal/lazyregexp"
 )
 
@@ -120,7 +118,7 @@ func (n pointName) canonical(issuer []byte) (names []string) {
 	if n.Relative.Bytes != nil {
 		var parts asn1.RawValue
 		_, _ = asn1.Unmarshal(issuer, &parts) // crypto/x509 has parsed it before
-		return []string{canonicalName(encode(der.SEQUENCE, parts.Bytes, encode(der.SET, n.Relative.Bytes)))}
+		return []string{canonicalName(compound(asn1.TagSequence, parts.Bytes, compound(asn1.TagSet, n.Relative.Bytes)))}
 	}
 	for _, name := range n.Full {
 		text := strconv.Itoa(name.Tag) + " " + string(name.Bytes)
