@@ -66,7 +66,7 @@ func (n *Node) refuseMisplacedChecks() error {
 	protocols, _ := n.Values.ProtocolMap() // Load has validated it
 	lists, claims := prop.GregorSSLCRLLocation.Name(), prop.GregorOauthbearerRequiredClaims.Name()
 	effective := []string{lists, claims}
-	for _, listener := range append(slices.Collect(maps.Keys(protocols)), HTTPListener, RegistryListener, "console") {
+	for _, listener := range append(slices.Collect(maps.Keys(protocols)), HTTPListener, RegistryListener, ExporterListener, "console") {
 		prefix := "listener.name." + strings.ToLower(listener) + "."
 		effective = append(effective, prefix+lists, prefix+claims, prefix+"oauthbearer."+claims)
 	}
