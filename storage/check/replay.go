@@ -3,6 +3,7 @@ package check
 import (
 	"errors"
 	"fmt"
+	"math"
 
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -25,8 +26,8 @@ type replay struct {
 	exact bool
 	lost  bool // a batch could not be read, so nothing more is compared
 	snaps []ids.Offset
-	// hasRecords has the producers whose open transactions have batches that are not deleted.
-	hasRecords map[int64]bool
+	// firstKept has, by producer, the first batch of its open transaction that is not deleted.
+	firstKept map[int64]ids.Offset
 
 	txnName string
 	txns    []segment.AbortedTxn // entries of the segment's transaction index; their markers were not read yet
@@ -34,7 +35,7 @@ type replay struct {
 }
 
 func newReplay(p *partition) *replay {
-	r := &replay{partition: p, snaps: p.snapshots, hasRecords: map[int64]bool{}}
+	r := &replay{partition: p, snaps: p.snapshots, firstKept: map[int64]ids.Offset{}}
 	if p.raft || len(p.bases) == 0 {
 		r.lost = true
 		return r
@@ -125,10 +126,10 @@ func (r *replay) batch(h *segment.Header, v batch.View, pos int64) {
 	if b.Marker && !b.EmptyMarker && b.Abort {
 		r.aborted(h, pos, done, ended)
 	}
-	if b.Marker {
-		delete(r.hasRecords, h.ProducerID)
-	} else if b.Transactional && h.Last >= r.facts.start {
-		r.hasRecords[h.ProducerID] = true
+	if _, hasRecords := r.firstKept[h.ProducerID]; b.Marker {
+		delete(r.firstKept, h.ProducerID)
+	} else if b.Transactional && h.Last >= r.facts.start && !hasRecords {
+		r.firstKept[h.ProducerID] = h.Base
 	}
 }
 
@@ -163,7 +164,7 @@ func producerBatch(h *segment.Header, v batch.View) producers.Batch {
 func (r *replay) aborted(h *segment.Header, pos int64, done producers.CompletedTxn, ended bool) {
 	strict := r.exact && !r.holes
 	if len(r.txns) == 0 || r.txns[0].Last != h.Base || r.txns[0].ProducerID != h.ProducerID {
-		if ended && r.exact && r.hasRecords[h.ProducerID] { // deleted records need no entry
+		if _, hasRecords := r.firstKept[h.ProducerID]; ended && r.exact && hasRecords { // deleted records need no entry
 			report := r.repairable
 			if r.flushed(h.Base) {
 				report = r.find
@@ -175,9 +176,7 @@ func (r *replay) aborted(h *segment.Header, pos int64, done producers.CompletedT
 	got, at := r.txns[0], r.txnAt
 	r.drop()
 	want := segment.AbortedTxn{ProducerID: done.ProducerID, First: done.First, Last: done.Last, LastStable: done.LastStable}
-	if max(got.First, want.First) <= r.facts.start { // the entry need not cover deleted records
-		want.First = got.First
-	}
+	want = withoutDeleted(want, got, r.facts.start, r.firstKept)
 	switch {
 	case strict && !ended:
 		r.mismatch(r.txnName, at, "producer %d has no transaction open that offset %d could abort", h.ProducerID, h.Base)
@@ -186,6 +185,26 @@ func (r *replay) aborted(h *segment.Header, pos int64, done producers.CompletedT
 	case ended && got.First > want.First:
 		r.mismatch(r.txnName, at, "the transaction begins at offset %d, but there is an older batch of it at %d", got.First, want.First)
 	}
+}
+
+// withoutDeleted takes over those fields of an entry that differ only because of deleted batches. A recovery begins at the log
+// start, so it takes a transaction's first batch after that offset for its beginning.
+func withoutDeleted(want, got segment.AbortedTxn, start ids.Offset, firstKept map[int64]ids.Offset) segment.AbortedTxn {
+	ownFirst, othersFirst := want.Last, ids.Offset(math.MaxInt64)
+	for producer, first := range firstKept {
+		if producer == want.ProducerID {
+			ownFirst = first
+		} else {
+			othersFirst = min(othersFirst, first)
+		}
+	}
+	if want.First <= start && got.First <= max(ownFirst, start) {
+		want.First = got.First
+	}
+	if want.LastStable < start && got.LastStable <= othersFirst {
+		want.LastStable = got.LastStable
+	}
+	return want
 }
 
 func describe(a segment.AbortedTxn) string {
