@@ -18,3 +18,13 @@ func TestNewUserCannotHaveTheNameOfTheNodes(t *testing.T) {
 		p.AwaitOutput("created", cli.UserCommand, "create", "node2", "--password-file", password)
 	})
 }
+
+func TestRestoreGoesOnAfterAUserWithTheNameOfTheNodes(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		old := startBackedUp(t, t.TempDir(), securedWith("node", "shop"))
+		old.run("backup --execute", 0, ``)
+		p := startWithBilling(t)
+		wantAdminFailure(p, "all are restored except user node", cli.RestoreCommand(), "--from", old.folder, "--execute")
+		p.AwaitOutput("shop", cli.UserCommand, "list")
+	})
+}

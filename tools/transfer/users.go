@@ -54,7 +54,7 @@ func notAmong(list, others []user.StoredCredential) []user.StoredCredential {
 }
 
 // AddUsers adds the credentials that a cluster lacks, and returns their number. It leaves out a user who has another password
-// there, which the copied one must not bypass with a second mechanism.
+// there, which the copied one must not bypass with a second mechanism. A user whom the cluster refuses holds up no other.
 func AddUsers(ctx context.Context, cl *kgo.Client, all []user.StoredCredential, execute bool) (missing int, _ error) {
 	found, err := Credentials(ctx, cl)
 	if err != nil {
@@ -62,18 +62,25 @@ func AddUsers(ctx context.Context, cl *kgo.Client, all []user.StoredCredential, 
 	}
 	present, saved := byUser(found), byUser(all)
 	hasChanged := func(name string) bool { return len(notAmong(present[name], saved[name])) > 0 }
-	for name, wanted := range saved {
+	var refusals []error
+	for _, name := range slices.Sorted(maps.Keys(saved)) {
 		if hasChanged(name) || hasChanged(ownerOf(name)) {
 			continue
 		}
-		lacking := notAmong(wanted, present[name])
+		lacking := notAmong(saved[name], present[name])
 		missing += len(lacking)
 		if !execute {
 			continue
 		}
-		if err := user.AlterStored(ctx, cl, lacking, nil); err != nil {
+		err := user.AlterStored(ctx, cl, lacking, nil)
+		if errors.Is(err, kerr.PolicyViolation) {
+			refusals = append(refusals, fmt.Errorf("user %s: %w", human.Text(name), err))
+		} else if err != nil {
 			return 0, err
 		}
+	}
+	if len(refusals) > 0 {
+		return 0, fmt.Errorf("all are restored except %w", errors.Join(refusals...))
 	}
 	return missing, nil
 }
