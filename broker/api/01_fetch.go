@@ -246,6 +246,10 @@ func (f *fetchCall) readAndReply() {
 
 // readChanged is like readAll. If a request with a watch has read before, it first finds the partitions that have changed meanwhile.
 func (f *fetchCall) readChanged() (bytes int, now bool) {
+	if f.hasRead && f.follower == nil && f.h.access.isOutdated(&f.access) {
+		f.access, f.readable = f.h.access.of(f.c), ""
+		f.last.Store(true)
+	}
 	if f.hasRead && f.session.Watches() {
 		if !f.session.Refresh() && f.stream == nil { // a stream ends with the follower's next request
 			f.last.Store(true)

@@ -218,6 +218,11 @@ func (f *shareFetchCall) refuseLater(err error) {
 func (f *shareFetchCall) fetch() {
 	if f.waiter.Load() != nil { // they may have changed during the wait
 		f.settings = f.h.groups.Settings(f.group)
+		if f.h.access.isOutdated(&f.access) { // the member's next request is checked with the new rules
+			f.leavesJobs = true
+			f.finishFetch()
+			return
+		}
 	}
 	records, bytes := f.req.MaxRecords, f.maxBytes
 	if records > 0 && bytes > 0 && f.h.quotas.ShareFetched(f.c, 0) > 0 {

@@ -65,6 +65,9 @@ func (z *Authorizer) of(c *conn.Call) access {
 	return access{rules: z.Rules(), client: ClientOf(c), call: c, auditor: z.Auditor, counts: z, isNamed: true}
 }
 
+// isOutdated reports whether the rules have changed since a request that has waited got its permissions.
+func (z *Authorizer) isOutdated(a *access) bool { return a.call != nil && a.rules != z.Rules() }
+
 // describes returns a function that reports whether the client of a request may describe a topic. The
 // function may be used after the request, and applies the rules of the time when it is called. The result is
 // nil if the client may describe all topics.

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"sync/atomic"
 	"testing"
 
 	"github.com/gregorbroker/gregor/controller/authz"
@@ -86,5 +87,40 @@ func TestRefusedFollowerReplacesNoSession(t *testing.T) {
 	}
 	if r := fetch(13, -1, consumer.SessionID, 1); r.ErrorCode != 0 || r.SessionID == 0 {
 		t.Errorf("the consumer's session: %+v", r)
+	}
+}
+
+func TestWaitingFetchesGetNoRecordsAfterTheirACLIsRemoved(t *testing.T) {
+	group := image.ACL{ResourceType: int8(kmsg.ACLResourceTypeGroup), ResourceName: "g", Operation: int8(opRead)}
+	var rules atomic.Pointer[authz.Rules]
+	allow := func(list ...image.ACL) {
+		n := &dataNode{t: t}
+		allowOnly(append(list, group, mayOnTopic("t", opWrite))...)(n)
+		rules.Store(n.access.Rules())
+	}
+	for name, fetch := range map[string]func(*dataNode) []byte{
+		"Fetch": func(n *dataNode) []byte {
+			req := fetchRequest(13, "t", map[int32]int64{0: 0})
+			req.MaxWaitMillis = 60_000
+			return do[*kmsg.FetchResponse](t, n.dial(), req).Topics[0].Partitions[0].RecordBatches
+		},
+		"ShareFetch": func(n *dataNode) []byte {
+			m := n.member("m")
+			return m.fetch(m.request()).Records
+		},
+	} {
+		allow(mayOnTopic("t", opRead))
+		n := newDataNode(t, func(n *dataNode) { n.access = &Authorizer{Rules: rules.Load} })
+		n.apply(&records.FeatureLevelRecord{Name: "share.version", FeatureLevel: 1})
+		n.group("share.auto.offset.reset", "earliest")
+		n.topic("t", 1)
+		got := make(chan []byte, 1)
+		go func() { got <- fetch(n) }()
+		n.awaitParked("t", 0)
+		allow()
+		n.produceOne(n.dial(), 9, -1, "t", 0, testBatch(1, 10, batch.Options{}))
+		if len(<-got) > 0 {
+			t.Errorf("%s has got a record", name)
+		}
 	}
 }
