@@ -54,6 +54,8 @@ func Check(b Binding, settings map[string]string) (warnings []string, _ error) {
 var (
 	topicCharacters = lazyregexp.New(`^[a-zA-Z0-9._-]+$`)
 	secondPrincipal = lazyregexp.New(`[,; ](User|Group):`)
+	// paddedSubject matches the subject of a certificate as openssl and keytool print it.
+	paddedSubject = lazyregexp.New(`(^|[^\\],) *[A-Z]+ =|[^\\], +[A-Z]+=`)
 )
 
 func checkPrincipal(who string, settings map[string]string) (warning string, _ error) {
@@ -72,6 +74,8 @@ func checkPrincipal(who string, settings map[string]string) (warning string, _ e
 		return "", fmt.Errorf("%q matches nobody: * is a wildcard only on its own, so give each principal its own entry", who)
 	case isMisspelt(principal.User), isMisspelt(principal.Group), kind != principal.Group && ineffective(settings, who) != "":
 		return "", fmt.Errorf("%q matches nobody: begin it with exactly User: or Group:", who) //nolint:staticcheck // the colon is a part of the type
+	case kind == principal.User && paddedSubject.MatchString(name): // a mapping rule or a token may still give such a name
+		return fmt.Sprintf("%q matches no certificate: write its subject as 'openssl x509 -subject -nameopt RFC2253' prints it, without blanks around , and =", who), nil
 	case NeedsSettings(who) && len(settings) == 0:
 		return "not checked whether " + who + " matches a client, which needs DESCRIBE_CONFIGS on the cluster", nil
 	}
