@@ -218,7 +218,8 @@ func TestInternalTopicGetsSettingsAndIsNotExported(t *testing.T) {
 		s.Must(err)
 	}
 	s.expect("Applied 1 change", "admin", file, "--execute", "--prune=settings", "--scope=*")
-	if text := s.export(); strings.Contains(text, "__consumer_offsets") {
+	s.CreateTopic("__gregor_mirror_access", nil, []int32{1})
+	if text := s.export(); strings.Contains(text, "__") {
 		t.Errorf("the export has an internal topic:\n%s", text)
 	}
 }

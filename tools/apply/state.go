@@ -125,7 +125,7 @@ func (r *reader) readTopics(ctx context.Context, f *spec.File, names []string) e
 	}
 	topics := make(map[string]plan.Topic, len(list))
 	for _, t := range list {
-		isInternal := t.Internal || admin.IsInternalTopic(t.Topic)
+		isInternal := t.Internal || admin.IsInternalTopic(t.Topic) || t.Topic == transfer.AccessHistoryTopic
 		if names != nil || !isInternal {
 			topics[t.Topic] = plan.Topic{Partitions: len(t.Partitions), Replicas: t.Replicas,
 				OtherReplicas: t.OtherReplicas()}
