@@ -41,10 +41,11 @@ func TestCopyAccessRevokesOnlyWhatTheSourceHad(t *testing.T) {
 		withMove := s.revoking("m", "own")
 		withMove.Moved.Topics = []string{"m"}
 		s.want(withMove, `change the password of the user app\nremove the user gone\n`+
-			`remove the ACL ALLOW User:app DESCRIBE on TOPIC t\nremove the ACL ALLOW User:mixed DESCRIBE on TOPIC t\n`+
+			`add the ACL ALLOW User:backup ALL on TOPIC m\nadd the ACL ALLOW User:backup ALL on TOPIC own\n`+
+			`remove the ACL ALLOW User:app DESCRIBE on TOPIC t\nremove the ACL ALLOW User:backup ALL on TOPIC \*\nremove the ACL ALLOW User:mixed DESCRIBE on TOPIC t\n`+
 			`remove the ACL ALLOW User:moved DESCRIBE on TOPIC t`,
-			`deleted the user mixed, but.*deleted the user moved, but.*User:backup ALL on TOPIC \*, but.*have moved`)
-		s.want(s.revoking("own"), `remove the user moved\n(add the ACL ALLOW User:moved.*\n)(remove the ACL ALLOW User:backup ALL.*\n){2}remove the ACL ALLOW User:moved READ on TOPIC m`,
+			`deleted the user mixed, but.*deleted the user moved, but.*User:monitor READ on TOPIC \*, but.*have moved`)
+		s.want(s.revoking("own"), `remove the user moved\n(add the ACL ALLOW User:moved.*\n)remove the ACL ALLOW User:backup ALL on CLUSTER.*\nremove the ACL ALLOW User:moved READ on TOPIC m`,
 			`revoked the ACL ALLOW User:monitor READ on TOPIC \*, but the destination keeps it, because it also applies to topics that are no copies`)
 		s.want(s.revoking(), `remove the user mixed\nadd the ACL ALLOW User:mixed.*\nremove the ACL ALLOW User:monitor READ on TOPIC \*`, ``)
 		s.want(s.revoking(), ``, ``)
@@ -109,5 +110,41 @@ func TestMirrorRevokesByDefault(t *testing.T) {
 		old.run("user delete late", 0, ``)
 		await("user list", "late", false)
 		await("user list", "early", true) // it has the destination's own password
+	})
+}
+
+func TestPromotionCopiesTheLastChangesOfAccess(t *testing.T) {
+	for _, c := range []struct{ run, promote, plan, users string }{
+		{"", "", `would remove the user gone`, `app [^\n]*\n<nil>`},
+		{"", "--no-access", `possible`, `gone`},
+		{"--no-access", "", `users differ`, `admin [^\n]*\n<nil>`},
+	} {
+		check := func(t *testing.T) {
+			old, standby := startSites(t, securedWith("app", "gone"), rig.Options{Users: securedWith().Users})
+			_, stop := standby.follow(c.run)
+			time.Sleep(25 * time.Second)
+			stop()
+			old.run("user delete gone", 0, ``)
+			standby.mirror("promote --source other "+c.promote, 0, c.plan)
+			standby.mirror("promote --source other --execute "+c.promote, 0, `promoted`)
+			time.Sleep(time.Second)
+			standby.run("user list", 0, c.users)
+		}
+		t.Run("run "+c.run+", promote "+c.promote, func(t *testing.T) { rig.Run(t, check) })
+	}
+}
+
+func TestMirrorKeepsWhatASourceOfOtherTopicsHas(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		old, standby := startSites(t, securedWith("app"), rig.Options{Users: securedWith().Users})
+		ofSecond := securedWith("app")
+		ofSecond.Topics[0].Name = "u"
+		second := &site{backedUp: standby.backedUp, other: &site{backedUp: startBackedUp(t, "", ofSecond)}}
+		_, stop := second.follow("")
+		log, _ := standby.follow("t")
+		time.Sleep(25 * time.Second)
+		stop()
+		old.run("acl remove User:app --topic t", 0, ``)
+		standby.Until("the mirror has seen the revocation", func() bool { return strings.Contains(log.String(), "another source has it too") })
 	})
 }

@@ -59,6 +59,10 @@ func (f *mirrorFlags) registerReplicas(cmd *cobra.Command) {
 	cmd.Flags().Int16Var(&f.replicas, "replicas", 0, "replicas of a new copy (default: as on the source, at most one for each broker)")
 }
 
+func (f *mirrorFlags) registerNoAccess(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&f.noAccess, "no-access", false, "leave out ACLs, quotas and users")
+}
+
 func (f *mirrorFlags) registerNoGroups(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&f.noGroups, "no-groups", false, "leave out the offsets and settings of groups and queues")
 }

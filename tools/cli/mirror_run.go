@@ -59,7 +59,7 @@ follow within 5 minutes. Modes, aliases without versions and permanent deletions
 	f.registerReplicas(cmd)
 	f.registerNoGroups(cmd)
 	cmd.Flags().StringArrayVar(&f.settings, "config", nil, "`key=value` that every copy has, whatever its source has")
-	cmd.Flags().BoolVar(&f.noAccess, "no-access", false, "leave out ACLs, quotas and users")
+	f.registerNoAccess(cmd)
 	cmd.Flags().BoolVar(&removeAccess, "remove-access", false, "remove all ACLs, quotas and passwords that the source does not have, also those created in the destination")
 	cmd.Flags().StringVar(&metrics, "metrics", "", "serve metrics for Prometheus at this `address`, such as :9465")
 	return command.Acts(cmd)

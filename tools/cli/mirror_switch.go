@@ -27,6 +27,7 @@ exit code is 1. --fence first closes the topics of a source that runs gregor, an
 switch fails; it needs a super user there. The plan also exits with 1 if the switch would be refused, as
 when a queue has finished jobs after an unfinished one. Queues of Apache Kafka should have no lag.
 The switch cannot see a consumer that assigns its partitions itself, unless that commits meanwhile.
+If a mirror has copied the source's ACLs, quotas and users, the switch first copies their last changes.
 
 --failover needs no source, and prints where each partition ends. Later records are missing. An application
 may then repeat results, but skips none. If a chosen topic of the source had no copy, the topics are opened
@@ -52,6 +53,7 @@ all the same, and the exit code is 1.`,
 	}
 	f.registerSource(cmd)
 	f.registerNoGroups(cmd)
+	f.registerNoAccess(cmd)
 	cmd.Flags().BoolVar(&failover, "failover", false, "promote the copies as they are, without the source")
 	cmd.Flags().BoolVar(&how.Fence, "fence", false, "make the source's topics read-only first; the source must run gregor")
 	cmd.Flags().DurationVar(&how.Wait, "wait", transfer.DefaultWait, "how long to wait for the source's clients to stop, and for the last records")

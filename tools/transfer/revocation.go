@@ -27,6 +27,7 @@ const (
 	hadACL      = "had the ACL"
 	gaveACL     = "gave the destination the ACL"
 	hadPassword = "had the password" // without keys, if the source does not reveal them
+	isFollowed  = "has its access copied"
 )
 
 func aclFact(source, statement string, a acl.Binding) fact {
@@ -37,12 +38,20 @@ func passwordFact(source string, c user.StoredCredential) fact {
 	return factOf(source, hadPassword, c.User, strconv.Itoa(int(c.Mechanism)), c.Keys)
 }
 
+// Follows reports whether the facts that were last read show that a mirror copies the access of a source.
+func (h *AccessHistory) Follows(source string) bool { return h.stored[factOf(source, isFollowed)] }
+
+func (r *Revocation) remember(f fact) {
+	r.History.add(f)
+	r.History.add(factOf(r.Source, isFollowed))
+}
+
 // The methods of a nil Revocation remember nothing, and find nothing revoked.
 
 func (r *Revocation) rememberACLs(statement string, list []acl.Binding) {
 	for _, a := range list {
 		if r != nil && a.Permission == allow {
-			r.History.add(aclFact(r.Source, statement, a))
+			r.remember(aclFact(r.Source, statement, a))
 		}
 	}
 }
@@ -50,7 +59,7 @@ func (r *Revocation) rememberACLs(statement string, list []acl.Binding) {
 func (r *Revocation) rememberPasswords(list []user.StoredCredential) {
 	for _, c := range list {
 		if r != nil {
-			r.History.add(passwordFact(r.Source, c))
+			r.remember(passwordFact(r.Source, c))
 		}
 	}
 }
@@ -109,7 +118,7 @@ func (c *accessCopy) whyStillNeeded(a acl.Binding) string {
 	r := c.Revocation
 	isFromOther := func(source string) bool { return r.History.has(aclFact(source, hadACL, a)) }
 	switch {
-	case c.belongsToMoved(a):
+	case c.belongsToMoved(a) && !c.canBeNarrowed(a):
 		return "it also applies to topics that have moved"
 	case c.vitalOwn[a.Principal]:
 		return "the mirror or the destination's brokers may need it"
@@ -121,6 +130,28 @@ func (c *accessCopy) whyStillNeeded(a acl.Binding) string {
 		return "it also applies to topics that are no copies"
 	}
 	return ""
+}
+
+// canBeNarrowed reports whether the mirror has added a prefix or wildcard that still grants access to a copy.
+func (c *accessCopy) canBeNarrowed(a acl.Binding) bool {
+	return a.Resource == onTopic && coversAny(a, c.Revocation.Copies) && c.Revocation.knows(gaveACL, a)
+}
+
+// narrowed replaces the patterns that apply to moved topics by an entry for each of their open topics.
+func (c *accessCopy) narrowed(list []acl.Binding) (narrow []acl.Binding) {
+	for _, a := range list {
+		if a.Resource != onTopic || !c.belongsToMoved(a) {
+			continue
+		}
+		for _, name := range c.Revocation.Open {
+			if coversAny(a, []string{name}) {
+				one := a
+				one.Name, one.Pattern = name, literal
+				narrow = append(narrow, one)
+			}
+		}
+	}
+	return narrow
 }
 
 // revokeACLs removes the revoked ones of the entries that the source lacks, and returns the others. It names each revoked entry
@@ -140,6 +171,12 @@ func (c *accessCopy) revokeACLs(ctx context.Context, extra []acl.Binding) (rest 
 			c.leave("The source has revoked the ACL %s, but the destination keeps it, because %s. Replace it there by narrower ones.", a.String(), reason)
 		default:
 			rest = append(rest, a)
+		}
+	}
+	// The additions come first, so that the clients of moved topics have an entry at all times.
+	for _, some := range acl.AdditionBatches(acl.Without(c.narrowed(revoked), c.present)) {
+		if err := c.applyACLs(ctx, "add", some, acl.AddAll); err != nil {
+			return nil, err
 		}
 	}
 	for _, some := range acl.RemovalBatches(revoked) {

@@ -218,8 +218,8 @@ func recordSwitch(ctx context.Context, cl *kgo.Client, pairs []*pair, ends map[s
 }
 
 // readMoved returns the topics and groups that have moved, also those that this mirror does not copy. It also returns the
-// destination's open topics that are not excluded.
-func (m *Mirror) readMoved(ctx context.Context) (moved transfer.Moved, open []string, _ error) {
+// destination's topics that are not excluded.
+func (m *Mirror) readMoved(ctx context.Context) (moved transfer.Moved, _ *site, _ error) {
 	all := Selection{auditTopics: m.Topics.auditTopics}
 	if m.RemoveAccess { // the operator of a standby excludes its open topics
 		all.Exclude = m.Topics.Exclude
@@ -228,10 +228,10 @@ func (m *Mirror) readMoved(ctx context.Context) (moved transfer.Moved, open []st
 	if err != nil {
 		return moved, nil, fmt.Errorf("the destination: %w", err)
 	}
-	open = destination.openTopics()
+	open := destination.openTopics()
 	moved.Topics = m.listMovedNames(m.state.Load().survey)
 	if len(open) == 0 && len(moved.Topics) == 0 {
-		return moved, nil, nil
+		return moved, destination, nil
 	}
 	source, err := listSite(ctx, m.Source.Client, all)
 	if err != nil {
@@ -244,7 +244,7 @@ func (m *Mirror) readMoved(ctx context.Context) (moved transfer.Moved, open []st
 	}
 	moved.Topics = slices.Compact(slices.Sorted(slices.Values(moved.Topics)))
 	if len(moved.Topics) == 0 {
-		return moved, open, nil
+		return moved, destination, nil
 	}
 	// The destination deletes the offsets with a topic, and the source lets them expire.
 	for _, c := range []Cluster{m.Destination, m.Source} {
@@ -257,7 +257,7 @@ func (m *Mirror) readMoved(ctx context.Context) (moved transfer.Moved, open []st
 		}
 	}
 	slices.Sort(moved.Groups)
-	return moved, open, nil
+	return moved, destination, nil
 }
 
 // noticeStages names what a stage leaves unfinished: moved topics that are split or unchecked, and dead-letter topics that stay closed.

@@ -58,6 +58,9 @@ func (m *Mirror) Promote(ctx context.Context, how Switch) ([]End, error) {
 		return nil, err
 	}
 	p.noticeDifferences(ctx)
+	if err := p.finishAccess(ctx, s); err != nil {
+		return nil, fmt.Errorf("nothing was promoted, because the source's last changes of access cannot be copied; --no-access leaves them out: %w", err)
+	}
 	noticeOwnOffsets(ctx, m.Destination.Client, p.pairs, m.Notice)
 	noticeStages(ctx, m.Destination.Client, p.pairs, m.Notice)
 	if !how.Execute {
@@ -171,7 +174,7 @@ func (p *promotion) plan(ctx context.Context) ([]End, error) {
 	return listEnds(copies, sources, Possible), nil
 }
 
-// noticeDifferences names settings and access that differ. It does not copy them, because the mirror's flags may have left them out.
+// noticeDifferences names settings that differ. It does not copy them, because the mirror's flags may have left them out.
 func (p *promotion) noticeDifferences(ctx context.Context) {
 	const shown = 10
 	withSource := slices.DeleteFunc(slices.Clone(p.pairs), func(own *pair) bool { return own.source == nil })
@@ -182,16 +185,41 @@ func (p *promotion) noticeDifferences(ctx context.Context) {
 	if len(edits) > shown {
 		p.Notice(fmt.Sprintf("%d more topics have other settings than their sources.", len(edits)-shown))
 	}
+	if unread != nil {
+		p.Notice(fmt.Sprintf("Settings cannot be compared: %v.", unread))
+	}
+}
+
+// finishAccess copies the changes of access that the mirror has not seen yet, because nothing is revoked on an open topic.
+// It only names the difference if no mirror has copied the access of this source.
+func (p *promotion) finishAccess(ctx context.Context, s *survey) (failed error) {
 	changes, toDo, err := p.copyAccess(ctx, false)
-	if len(changes) > 0 {
+	if err != nil {
+		p.Notice(fmt.Sprintf("Access cannot be compared: %v.", err))
+	}
+	active := s.with(copied, changing)
+	switch {
+	case len(changes) == 0:
+	case !p.accessHistory.Follows(s.source.id) || len(active) == 0:
 		p.Notice("The destination's ACLs, quotas or users differ from the source's; 'gregor mirror run --dry-run' lists them.")
+	case p.Execute:
+		changes = nil
+		failed = p.whileClosed(ctx, active[0], func(ctx context.Context) (err error) {
+			changes, toDo, err = p.copyAccess(ctx, true)
+			return err
+		})
+		for _, line := range changes {
+			p.Notice("As on the source: " + line)
+		}
+	default:
+		for _, line := range changes {
+			p.Notice("The switch would " + line)
+		}
 	}
 	for _, line := range toDo {
 		p.Notice(line)
 	}
-	if err = cmp.Or(unread, err); err != nil {
-		p.Notice(fmt.Sprintf("Settings and access cannot be compared: %v.", err))
-	}
+	return failed
 }
 
 // fence makes the source's topics copies of the destination's. So a mirror in the other direction can begin at once.

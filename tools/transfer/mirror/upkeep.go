@@ -133,14 +133,14 @@ func (m *Mirror) copyAccess(ctx context.Context, execute bool) (changes, toDo []
 	if m.NoAccess {
 		return nil, nil, nil
 	}
-	moved, open, err := m.readMoved(ctx)
+	moved, destination, err := m.readMoved(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
 	s := m.state.Load().survey
-	obstacle := s.obstacleToRemoval(open)
+	obstacle := s.obstacleToRemoval(destination.openTopics())
 	o := transfer.AccessOptions{Execute: execute, Remove: m.RemoveAccess && obstacle == "", Login: m.Login, ClientID: ClientID, Moved: moved}
-	o.Revocation = s.revocation(m.accessHistory, open)
+	o.Revocation = s.revocation(m.accessHistory, destination)
 	if !m.Topics.IsAll() || m.Topics.Exclude != nil {
 		o.HasTopic = m.Topics.Has
 	}
@@ -152,12 +152,13 @@ func (m *Mirror) copyAccess(ctx context.Context, execute bool) (changes, toDo []
 }
 
 // revocation returns nil if the source may have lost its users and ACLs, instead of revoking them.
-func (s *survey) revocation(history *transfer.AccessHistory, open []string) *transfer.Revocation {
+// Unlike the survey, the destination also has the topics that other mirrors copy.
+func (s *survey) revocation(history *transfer.AccessHistory, destination *site) *transfer.Revocation {
 	if s.isSourceLost() {
 		return nil
 	}
-	r := &transfer.Revocation{History: history, Source: s.source.id, Open: open}
-	for _, p := range s.destination.closedCopies() {
+	r := &transfer.Revocation{History: history, Source: s.source.id, Open: destination.openTopics()}
+	for _, p := range destination.closedCopies() {
 		if p.origin.cluster == s.source.id {
 			r.Copies = append(r.Copies, p.name)
 		} else if !slices.Contains(r.OtherSources, p.origin.cluster) {
