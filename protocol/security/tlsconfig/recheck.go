@@ -2,8 +2,8 @@ package tlsconfig
 
 import (
 	"crypto/x509"
+	"errors"
 	"fmt"
-	"strings"
 )
 
 // CheckRevoked returns an error if the chain of a connected client is revoked, or no longer leads to the trust store.
@@ -15,7 +15,7 @@ func (l *Listener) CheckRevoked(chain []*x509.Certificate) error {
 		undated[i] = withoutDates(c)
 	}
 	err := g.verifyPeer(undated, x509.ExtKeyUsageClientAuth, javaRules)
-	if err == nil || isRevocation(err) {
+	if err == nil || errors.Is(err, errRevoked) {
 		return err
 	}
 	if err := g.withRevocations(nil).verifyPeer(undated, x509.ExtKeyUsageClientAuth, javaRules); err != nil {
@@ -23,11 +23,9 @@ func (l *Listener) CheckRevoked(chain []*x509.Certificate) error {
 	}
 	// A list is missing or has expired. That of a revoked CA usually is.
 	for i := 1; i < len(undated); i++ {
-		if err := g.verifyPeer(undated[i:], x509.ExtKeyUsageAny, nil); isRevocation(err) {
+		if err := g.verifyPeer(undated[i:], x509.ExtKeyUsageAny, nil); errors.Is(err, errRevoked) {
 			return err
 		}
 	}
 	return nil
 }
-
-func isRevocation(err error) bool { return err != nil && strings.HasSuffix(err.Error(), " is revoked") }

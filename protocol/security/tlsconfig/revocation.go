@@ -3,6 +3,7 @@ package tlsconfig
 import (
 	"bytes"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -75,8 +76,10 @@ const (
 	notValidYet   = "is not valid yet (check the clocks)"
 )
 
+var errRevoked = errors.New("revoked")
+
 func revokedError(c *x509.Certificate) error {
-	return fmt.Errorf("the certificate of %s with the serial number %X is revoked", nameOf(c), c.SerialNumber)
+	return fmt.Errorf("the certificate of %s with the serial number %X is %w", nameOf(c), c.SerialNumber, errRevoked)
 }
 
 func listError(issuer, problem string) error {
