@@ -79,8 +79,7 @@ const otherExporterPort = "choose another port in the option -javaagent"
 
 // serveExporters opens the ports of the JMX exporters. The node runs without those that fail.
 func (n *Node) serveExporters() {
-	_, v := n.certificates.present()
-	exporters, warnings := loadExporters(n.cfg, v)
+	exporters, warnings := loadExporters(n.cfg, n.TLSValues())
 	for _, e := range exporters {
 		if err := n.serveExporter(e); err != nil {
 			warnings = append(warnings, closedExporterPort(e.Agent, fmt.Errorf("%w: %s", err, otherExporterPort)))

@@ -84,6 +84,12 @@ func (c *certificates) present() ([]*tlsconfig.Listener, *configs.Values) {
 	return slices.Clone(c.listeners), c.values
 }
 
+// TLSValues returns the configuration that names the node's stores and revocation lists now, with the dynamic keys.
+func (n *Node) TLSValues() *configs.Values {
+	_, v := n.certificates.present()
+	return v
+}
+
 // configure applies a new configuration.
 func (c *certificates) configure(v *configs.Values) {
 	c.mu.Lock()

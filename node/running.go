@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/gregorbroker/gregor/controller/image"
+	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/conn"
 )
 
@@ -15,6 +16,7 @@ type Running interface {
 	HTTPAddr() string
 	RegistryURL() string
 	Connector(listener string) conn.ConnectFunc
+	TLSValues() *configs.Values
 	Image() *image.Image
 
 	Ready(ctx context.Context) error

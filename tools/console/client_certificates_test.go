@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"path/filepath"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -21,6 +22,12 @@ import (
 )
 
 func TestBrowserWithARevokedCertificateIsDisconnected(t *testing.T) {
+	t.Run("new content", func(t *testing.T) { revokeBrowser(t, "lists") })
+	t.Run("dynamic location", func(t *testing.T) { revokeBrowser(t, "other") })
+}
+
+// revokeBrowser writes the revoking list to a file of this name, which then is the node's gregor.ssl.crl.location.
+func revokeBrowser(t *testing.T, file string) {
 	synctest.Test(t, func(t *testing.T) {
 		ca, id := rig.NewCA(t)
 		browser, lists := rig.IssueCertificate(t, ca, "browser", nil), filepath.Join(t.TempDir(), "lists")
@@ -31,6 +38,9 @@ func TestBrowserWithARevokedCertificateIsDisconnected(t *testing.T) {
 		v, _ := configs.Resolve(props) // the keys that only a node needs are missing
 		s, _, err := ForNode(v, []configs.Endpoint{{Name: "A", Protocol: "PLAINTEXT"}}, zap.NewNop())
 		rig.Must(t, err)
+		var present atomic.Pointer[configs.Values]
+		present.Store(v)
+		s.FollowTLS(present.Load)
 		listener, dial := conn.Pipe()
 		s.listener = listener
 		s.ConnectWith(func(context.Context, string) (net.Conn, error) { return nil, new(net.DNSError) })
@@ -48,7 +58,12 @@ func TestBrowserWithARevokedCertificateIsDisconnected(t *testing.T) {
 		if first := isServed(); !first || !isServed() {
 			t.Fatal("a valid certificate is disconnected")
 		}
+		lists = filepath.Join(filepath.Dir(lists), file)
 		rig.Must(t, ca.WriteRevocationList(lists, time.Hour, browser))
+		props = maps.Clone(props)
+		props["gregor.ssl.crl.location"] = lists
+		v, _ = configs.Resolve(props)
+		present.Store(v)
 		time.Sleep(2 * renewalInterval)
 		if isServed() {
 			t.Error("the revoked certificate is served")

@@ -150,8 +150,9 @@ func (s *Server) loadStores(v *configs.Values, o tlsconfig.Options) (func() *tls
 	if err != nil {
 		return nil, err
 	}
+	s.tlsValues = func() *configs.Values { return v }
 	r := s.addRenewal(func() error {
-		changed, err := l.Reload(v)
+		changed, err := l.Reload(s.tlsValues())
 		if changed {
 			s.options.Log.Info("The console uses new certificates", zap.String("listener", l.Name))
 		}

@@ -44,6 +44,8 @@ type Server struct {
 	stopWatching func() // ends watchClientCertificates; nil if that does not run
 	// renewals read the certificates of the port and of the connections to the brokers.
 	renewals []*renewal
+	// tlsValues returns the present configuration of the stores and revocation lists of a node's console.
+	tlsValues func() *configs.Values
 
 	listener net.Listener
 	console  *Console
@@ -103,6 +105,12 @@ func (s *Server) Warnings() []string {
 
 // ConnectWith replaces TCP as the way to the brokers. It must be called before Start.
 func (s *Server) ConnectWith(connect conn.ConnectFunc) { s.options.Connection.Dialer.Connect = connect }
+
+// FollowTLS makes the console use the node's dynamic keys for stores and revocation lists. Call it before Start.
+func (s *Server) FollowTLS(present func() *configs.Values) {
+	s.tlsValues = present
+	s.Reload()
+}
 
 // Start serves the console for the cluster with these bootstrap addresses.
 func (s *Server) Start(brokers []string) {

@@ -112,6 +112,7 @@ func (c *nodeConsole) startBeside(n node.Running, advertised []configs.Endpoint)
 	}
 	e := advertised[c.listener]
 	c.server.ConnectWith(n.Connector(e.Name))
+	c.server.FollowTLS(n.TLSValues)
 	return c.start(e.DialAddress())
 }
 
