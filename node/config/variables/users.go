@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/gregorbroker/gregor/internal/lazyregexp"
+	"github.com/gregorbroker/gregor/protocol/configs/properties"
 )
 
 // bitnamiUsers are the users in the variables of Bitnami's image. A user that is not set has no name.
@@ -64,6 +65,9 @@ func (t *translation) readUser(nameVariable, passwordVariable, defaultName strin
 func (t *translation) addUser(u User, variable string) {
 	switch i := slices.IndexFunc(t.Users, func(other User) bool { return other.Name == u.Name }); {
 	case u.Name == "":
+	case properties.HasPlaceholder(u.Password):
+		t.fail("%s: the password of %s has a placeholder ${…} that was not replaced, so anybody could guess it: "+
+			"write the password itself", variable, u.Name)
 	case i < 0:
 		t.Users = append(t.Users, u)
 	case t.Users[i] != u:

@@ -284,3 +284,16 @@ func TestBackslashesStayInFilesOfSecretsAndOnWindows(t *testing.T) {
 		t.Errorf("%q, %v", r.Properties["log.dirs"], err)
 	}
 }
+
+func TestPasswordOfAFirstUserHasNoPlaceholder(t *testing.T) {
+	const own = "GREGOR_SCRAM_USER_1_NAME=a GREGOR_SCRAM_USER_1_PASSWORD="
+	const bitnami = "KAFKA_PROCESS_ROLES=controller" + threeFixed + "KAFKA_CLIENT_USERS=a KAFKA_CLIENT_PASSWORDS="
+	for _, variables := range []string{own, bitnami} {
+		for password, isRejected := range map[string]bool{"${env:X}": true, "${X}": true, "k${9}x$": false} {
+			_, err := Translate(input(variables + password))
+			if isRejected != (err != nil) || isRejected && !strings.Contains(err.Error(), "placeholder") {
+				t.Errorf("%s%s: %v", variables, password, err)
+			}
+		}
+	}
+}
