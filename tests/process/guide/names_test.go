@@ -111,7 +111,8 @@ var (
 		bootstrap.servers linger.ms batch.size delivery.timeout.ms enable.auto.commit ssl.crl.location message.timestamp.difference.max.ms external.enabled
 		metadata.recovery.strategy buffer.memory fetch.max.wait.ms max.in.flight.requests.per.connection max.partition.fetch.bytes
 		auto.commit.interval.ms host.docker.internal key.separator max.block.ms metadata.max.age.ms receive.message.max.bytes server.log
-		listener.name.clients redpanda.remote.write write.caching brokers.replicas ca.crt tls.crt`)
+		listener.name.clients redpanda.remote.write write.caching brokers.replicas ca.crt tls.crt
+		senders.gregor-redrive oauth.fallback.username.claim oauth.fallback.username.prefix`)
 )
 
 func isKey(name string) bool {
