@@ -41,8 +41,9 @@ type accessCopy struct {
 	// hasMoved has an entry for each principal with a right on topics. It is true if one of these topics has moved.
 	hasMoved map[string]bool
 
-	present       []acl.Binding // of the destination
-	hasAuthorizer bool          // the destination
+	present       []acl.Binding     // of the destination
+	settings      map[string]string // of a broker of the destination; nil until they are needed
+	hasAuthorizer bool              // the destination
 	// vital has the principals that the copy itself or the destination's brokers may be.
 	vital map[string]bool
 	// areVitalSuper is set if no ACL gives them the rights that they have. No DENY then applies to them.
@@ -74,9 +75,7 @@ func CopyAccess(ctx context.Context, source, destination *kgo.Client, o AccessOp
 	}
 	var unreadHistory error
 	if o.Revocation != nil {
-		if err := o.Revocation.History.load(ctx); err != nil {
-			unreadHistory, c.Revocation = historyError(err), nil
-		}
+		unreadHistory = o.Revocation.History.load(ctx)
 	}
 	c.findOwnPrincipals()
 	if v := vendorOf(ctx, source); v != nil {

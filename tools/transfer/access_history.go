@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -20,7 +21,11 @@ import (
 // AccessHistoryTopic stores the AccessHistory in the destination. The value of each record is a sequence of facts.
 const AccessHistoryTopic = "__gregor_mirror_access"
 
-const factsPerRecord = 4096
+const (
+	factsPerRecord = 4096
+	// historyWait limits each read and write, so that access is still copied and revoked while the topic is unavailable.
+	historyWait = 4 * time.Second
+)
 
 // fact is a digest of a statement such as "this source has had this ACL". It reveals neither names nor keys.
 type fact [16]byte
@@ -39,6 +44,7 @@ type AccessHistory struct {
 	next        int64    // the first offset that has not been read
 	stored      map[fact]bool
 	unsaved     map[fact]bool
+	isPartial   bool // the last read has failed, so facts of other mirrors may be missing
 }
 
 // NewAccessHistory sends no request.
@@ -54,14 +60,30 @@ func (h *AccessHistory) add(f fact) {
 	}
 }
 
-// load reads the facts that were stored since the last call.
+// load reads the facts that were stored since the last call. After an error, the known facts remain true.
 func (h *AccessHistory) load(ctx context.Context) error {
-	found, err := admin.Metadata(ctx, h.destination, []string{AccessHistoryTopic})
+	ctx, cancel := context.WithTimeout(ctx, historyWait)
+	defer cancel()
+	err := h.read(ctx)
+	if h.isPartial = err != nil; h.isPartial {
+		return historyError(err)
+	}
+	return nil
+}
+
+func (h *AccessHistory) read(ctx context.Context) error {
+	var names []string // all topics, because brokers log a request for a missing one, and doctor reports it
+	if h.topicID != [16]byte{} {
+		names = []string{AccessHistoryTopic}
+	}
+	found, err := admin.Metadata(ctx, h.destination, names)
 	if err != nil {
 		return err
 	}
 	t := admin.TopicsOf(found)[AccessHistoryTopic]
-	if t == nil {
+	if t == nil && names == nil {
+		return nil
+	} else if t == nil {
 		return admin.ErrNoAnswer
 	}
 	if t.TopicID != h.topicID { // the operator has deleted the topic, to let the mirror forget
@@ -77,6 +99,9 @@ func (h *AccessHistory) load(ctx context.Context) error {
 	}
 	const fetchBytes = 8 << 20
 	p := t.Partitions[0]
+	if p.Leader < 0 {
+		return kerr.LeaderNotAvailable
+	}
 	reader := logread.Reader{Send: h.destination.Broker(int(p.Leader)).Request, MaxBytes: fetchBytes}
 	return h.readFrom(ctx, reader, logread.Position{Topic: AccessHistoryTopic, TopicID: t.TopicID, LeaderEpoch: p.LeaderEpoch, MaxBytes: fetchBytes})
 }
@@ -114,9 +139,11 @@ func (h *AccessHistory) readFrom(ctx context.Context, reader logread.Reader, fro
 
 // Save stores the facts that CopyAccess has found. It creates the topic with the first fact.
 func (h *AccessHistory) Save(ctx context.Context) error {
-	if len(h.unsaved) == 0 {
+	if len(h.unsaved) == 0 || h.isPartial { // load has returned the error
 		return nil
 	}
+	ctx, cancel := context.WithTimeout(ctx, historyWait)
+	defer cancel()
 	if err := h.save(ctx); err != nil {
 		return historyError(err)
 	}

@@ -4,7 +4,9 @@ import (
 	"context"
 	"slices"
 	"strconv"
+	"strings"
 
+	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/security/principal"
 	"github.com/gregorbroker/gregor/tools/admin/acl"
 	"github.com/gregorbroker/gregor/tools/admin/user"
@@ -24,18 +26,19 @@ type Revocation struct {
 
 // The statements of facts. They are stored, so they must not change.
 const (
-	hadACL      = "had the ACL"
-	gaveACL     = "gave the destination the ACL"
-	hadPassword = "had the password" // without keys, if the source does not reveal them
-	isFollowed  = "has its access copied"
+	hadACL       = "had the ACL"
+	gaveACL      = "gave the destination the ACL"
+	hadPassword  = "had the password" // without keys, if the source does not reveal them
+	gavePassword = "gave the destination the password"
+	isFollowed   = "has its access copied"
 )
 
 func aclFact(source, statement string, a acl.Binding) fact {
 	return factOf(source, statement, a.Name, a.Principal, a.Host, []byte{byte(a.Resource), byte(a.Pattern), byte(a.Operation)})
 }
 
-func passwordFact(source string, c user.StoredCredential) fact {
-	return factOf(source, hadPassword, c.User, strconv.Itoa(int(c.Mechanism)), c.Keys)
+func passwordFact(source, statement string, c user.StoredCredential) fact {
+	return factOf(source, statement, c.User, strconv.Itoa(int(c.Mechanism)), c.Keys)
 }
 
 // Follows reports whether the facts that were last read show that a mirror copies the access of a source.
@@ -56,10 +59,10 @@ func (r *Revocation) rememberACLs(statement string, list []acl.Binding) {
 	}
 }
 
-func (r *Revocation) rememberPasswords(list []user.StoredCredential) {
+func (r *Revocation) rememberPasswords(statement string, list []user.StoredCredential) {
 	for _, c := range list {
 		if r != nil {
-			r.remember(passwordFact(r.Source, c))
+			r.remember(passwordFact(r.Source, statement, c))
 		}
 	}
 }
@@ -77,13 +80,13 @@ func (r *Revocation) knows(statement string, a acl.Binding) bool {
 
 // isCopiedPassword reports whether the source has had these very keys.
 func (r *Revocation) isCopiedPassword(c user.StoredCredential) bool {
-	return r != nil && c.Keys != nil && r.History.has(passwordFact(r.Source, c))
+	return r != nil && c.Keys != nil && r.History.has(passwordFact(r.Source, hadPassword, c))
 }
 
 // hadHiddenPassword reports whether the source has had a password for this user and mechanism, without revealing its keys.
 func (r *Revocation) hadHiddenPassword(c user.StoredCredential) bool {
 	c.Keys = nil
-	return r != nil && r.History.has(passwordFact(r.Source, c))
+	return r != nil && r.History.has(passwordFact(r.Source, hadPassword, c))
 }
 
 // findOwnPrincipals sets vitalOwn and hasOwnTopics.
@@ -103,14 +106,32 @@ func (c *accessCopy) findOwnPrincipals() {
 }
 
 // revokedPasswords returns those of a user's outdated credentials that the source has revoked.
-func (c *accessCopy) revokedPasswords(outdated, wanted []user.StoredCredential) []user.StoredCredential {
+func (c *accessCopy) revokedPasswords(ctx context.Context, outdated, wanted []user.StoredCredential) []user.StoredCredential {
 	return slices.DeleteFunc(slices.Clone(outdated), func(old user.StoredCredential) bool {
 		if c.Revocation.isCopiedPassword(old) {
-			return c.vitalOwn[principal.User+":"+ownerOf(old.User)]
+			return c.vitalOwn[principal.User+":"+ownerOf(old.User)] || c.mayBeLoginOfNodes(ctx, old)
 		}
 		// The operator has set this password, so it is revoked only if the source has none left.
 		return hasMechanism(wanted, old.Mechanism) || !c.Revocation.hadHiddenPassword(old) || c.mayBeVital(old.User)
 	})
+}
+
+// mayBeLoginOfNodes reports whether the destination's nodes may log in with a password that the source has revoked. After
+// a switch, the source has a copy of their user, which its operator may delete because nobody needs it there.
+func (c *accessCopy) mayBeLoginOfNodes(ctx context.Context, old user.StoredCredential) bool {
+	r := c.Revocation
+	if r.History.has(passwordFact(r.Source, gavePassword, old)) || !c.mayBeVital(old.User) {
+		return false
+	}
+	if c.settings == nil {
+		c.settings = acl.BrokerSettings(ctx, c.destination)
+	}
+	used := c.settings[prop.SASLMechanismInterBrokerProtocol.Name()] + c.settings[prop.SASLMechanismControllerProtocol.Name()]
+	if used != "" && !strings.Contains(used, "SCRAM") {
+		return false
+	}
+	c.leave("The source has revoked a password of %s, but the destination keeps it, because its nodes may log in with it.", old.User)
+	return true
 }
 
 // whyStillNeeded returns the reason for which the destination keeps a revoked entry, or "".
@@ -124,6 +145,8 @@ func (c *accessCopy) whyStillNeeded(a acl.Binding) string {
 		return "the mirror or the destination's brokers may need it"
 	case slices.ContainsFunc(r.OtherSources, isFromOther):
 		return "another source has it too"
+	case len(r.OtherSources) > 0 && r.History.isPartial:
+		return "another source may have it too"
 	case r.knows(gaveACL, a):
 		return ""
 	case a.Resource == onTopic && coversAny(a, r.Open), a.Resource != onTopic && c.hasOwnTopics[a.Principal]:

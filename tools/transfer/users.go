@@ -109,7 +109,7 @@ func (c *accessCopy) copyUsers(ctx context.Context) (failed error) {
 		return nil
 	}
 	for _, credentials := range wanted {
-		c.Revocation.rememberPasswords(credentials)
+		c.Revocation.rememberPasswords(hadPassword, credentials)
 	}
 	if c.Execute { // a password is in the history first, so that a mirror that is killed now can revoke it later
 		failed = c.Revocation.save(ctx)
@@ -152,7 +152,7 @@ func (c *accessCopy) copyUser(ctx context.Context, name string, wanted, present 
 	who := principal.User + ":" + ownerOf(name)
 	set, outdated := notAmong(wanted, present), notAmong(present, wanted)
 	hidesKeys := len(wanted) > 0 && wanted[0].Keys == nil
-	remove := c.revokedPasswords(outdated, wanted)
+	remove := c.revokedPasswords(ctx, outdated, wanted)
 	if removesAll && !hidesKeys && !c.mayBeVital(name) {
 		remove = outdated
 	}
@@ -189,6 +189,7 @@ func (c *accessCopy) copyUser(ctx context.Context, name string, wanted, present 
 	}
 	remove = slices.DeleteFunc(remove, func(old user.StoredCredential) bool { return hasMechanism(set, old.Mechanism) })
 	if c.Execute {
+		c.Revocation.rememberPasswords(gavePassword, set)
 		err := user.AlterStored(ctx, c.destination, set, remove)
 		if errors.Is(err, kerr.PolicyViolation) {
 			c.leave("The user %s is not copied: %v", name, err)

@@ -45,7 +45,7 @@ func (s Selection) IsAll() bool { return len(s.Names) == 0 && s.Match == nil }
 // Has reports whether a topic is chosen. Names that begin with two underscores belong to brokers and their vendors.
 func (s Selection) Has(name string) bool {
 	switch {
-	case admin.IsInternalTopic(name), s.Exclude != nil && s.Exclude.MatchString(name):
+	case admin.IsInternalTopic(name), name == transfer.AccessHistoryTopic, s.Exclude != nil && s.Exclude.MatchString(name):
 		return false
 	case s.isNamed(name), s.AddsSchemas && name == ids.SchemasTopic:
 		return true
