@@ -3,6 +3,7 @@ package node
 import (
 	"go.uber.org/zap"
 
+	"github.com/gregorbroker/gregor/node/config"
 	"github.com/gregorbroker/gregor/node/monitor"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
@@ -37,11 +38,11 @@ func (n *Node) newHTTPServer() (open func() error) {
 		}
 		server = monitor.New(monitor.Options{Ready: n.Ready, InSync: n.inSyncForAnybody, Sources: n.sources(),
 			MetadataEnd: func() int64 { return int64(n.controller.QuorumMetrics().LogEnd.Offset) },
-			TLS:         n.certificates.httpPort, Token: string(n.cfg.Values.Secret(prop.GregorHTTPMetricsToken)),
+			TLS:         n.certificates.httpPort, Token: n.cfg.MetricsToken,
 			NeedsToken: func() bool { return n.cfg.MetricsNeedToken(n.presentConfig()) },
 			Profiles:   n.cfg.Values.Bool(prop.GregorHTTPPprofEnable), Logger: n.log})
 		n.log.Info("HTTP port", zap.Stringer("bound", l.Addr()))
-		if n.cfg.MetricsNeedToken(n.cfg.Values) && !n.cfg.Values.IsSet(prop.GregorHTTPMetricsToken) {
+		if n.cfg.MetricsNeedToken(n.cfg.Values) && !config.HasMetricsToken(n.cfg.Values) {
 			n.log.Warn("Nobody can read /metrics, because it names topics and groups, and this node restricts access: " +
 				"set gregor.http.metrics.token, and give that token to Prometheus")
 		}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"unicode"
 
+	"github.com/gregorbroker/gregor/internal/textfile"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 )
@@ -29,19 +30,41 @@ func (n *Node) HidesNames(v *configs.Values) bool {
 	}
 	isProtected := func(e configs.Endpoint) bool { return authenticates(v, e) }
 	return slices.ContainsFunc(listeners, isProtected) || v.String(prop.AuthorizerClassName) != "" ||
-		v.IsSet(prop.GregorHTTPMetricsToken)
+		HasMetricsToken(v)
+}
+
+// HasMetricsToken reports whether the operator has set a token, or named its file.
+func HasMetricsToken(v *configs.Values) bool {
+	return v.IsSet(prop.GregorHTTPMetricsToken) || v.IsSet(prop.GregorHTTPMetricsTokenLocation)
+}
+
+// MetricsToken returns the present token, or "" if there is none.
+func (n *Node) MetricsToken() (string, error) {
+	key := prop.GregorHTTPMetricsTokenLocation
+	if !n.Values.IsSet(key) {
+		return string(n.Values.Secret(prop.GregorHTTPMetricsToken)), nil
+	}
+	text, err := textfile.ReadFile(n.Values.String(key))
+	if err != nil {
+		return "", fmt.Errorf("%s: %w", key, err)
+	}
+	return strings.TrimSpace(string(text)), nil
 }
 
 // MetricsNeedToken reports whether requests for metrics and profiles must have the token, even if none is set.
 func (n *Node) MetricsNeedToken(v *configs.Values) bool {
-	return v.IsSet(prop.GregorHTTPMetricsToken) || n.HidesNames(v) && !v.Bool(prop.GregorHTTPAllowAnonymous)
+	return HasMetricsToken(v) || n.HidesNames(v) && !v.Bool(prop.GregorHTTPAllowAnonymous)
 }
 
 // refuseHTTPSecurity returns an error if the HTTP port would have less protection than the operator intends.
 func (n *Node) refuseHTTPSecurity() error {
 	key := prop.GregorHTTPMetricsToken
-	switch token := string(n.Values.Secret(key)); {
-	case n.Values.IsSet(key) && token == "" || strings.ContainsFunc(token, unicode.IsControl):
+	switch token, err := n.MetricsToken(); {
+	case err != nil:
+		return err
+	case n.Values.IsSet(key) && n.Values.IsSet(prop.GregorHTTPMetricsTokenLocation):
+		return fmt.Errorf("%s and %s are both set: remove one", key, prop.GregorHTTPMetricsTokenLocation)
+	case HasMetricsToken(n.Values) && token == "" || strings.ContainsFunc(token, unicode.IsControl):
 		return fmt.Errorf("%s is empty or has several lines: set a token, or remove the key", key)
 	case strings.Contains(token, "${"):
 		return fmt.Errorf("%s has a placeholder without a value, which anybody could guess: check config.providers and the provider's value", key)

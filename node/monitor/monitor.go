@@ -42,10 +42,10 @@ type Options struct {
 	Sources     []Source
 	// Profiles enables /debug/pprof.
 	Profiles bool
-	// TLS returns the configuration for a new connection; nil for no TLS. Token is a bearer token; "" admits nobody.
+	// TLS returns the configuration for a new connection; nil for no TLS. Token returns the bearer token; "" admits nobody.
 	// Metrics and profiles require both. Health checks require neither.
 	TLS   func() *tls.Config
-	Token string
+	Token func() (string, error)
 	// NeedsToken reports whether a request needs the token now; nil = none does.
 	NeedsToken func() bool
 	Logger     *zap.Logger

@@ -5,6 +5,8 @@ import (
 	"net"
 	"net/http"
 
+	"go.uber.org/zap"
+
 	"github.com/gregorbroker/gregor/internal/bearer"
 )
 
@@ -22,10 +24,18 @@ func (o Options) protect(h http.HandlerFunc) http.HandlerFunc {
 		switch c, offersTLS := r.Context().Value(connKey{}).(*optionalConn); {
 		case offersTLS && c.tls.Load() == nil:
 			http.Error(w, "gregor.http.ssl.enable is true: use https", http.StatusForbidden)
-		case o.NeedsToken != nil && o.NeedsToken() && !bearer.IsIn(r, o.Token):
+		case o.NeedsToken != nil && o.NeedsToken() && !o.hasToken(r):
 			bearer.Reject(w, "gregor.http.metrics.token")
 		default:
 			h(w, r)
 		}
 	}
+}
+
+func (o Options) hasToken(r *http.Request) bool {
+	token, err := o.Token()
+	if err != nil && r.Header.Get("Authorization") != "" {
+		o.Logger.Warn("Cannot read the token for metrics", zap.Error(err))
+	}
+	return bearer.IsIn(r, token)
 }

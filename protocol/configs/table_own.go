@@ -96,6 +96,8 @@ var ownKeys = []row{
 		"If true, the HTTP port serves HTTPS with the certificate of listener.name.http.ssl.* or ssl.*; /livez, /readyz and /insyncz also answer without TLS."},
 	{"gregor.http.metrics.token", Password, null, nil, Low, ReadOnly, acts | internal,
 		"Bearer token that requests of /metrics and /debug/pprof must have. Without it, a node with authentication or an authorizer serves neither."},
+	{"gregor.http.metrics.token.location", String, null, nil, Low, ReadOnly, acts | internal,
+		"File with that token, instead of gregor.http.metrics.token. The node reads it for each request, so the token can change without a restart."},
 	{"gregor.http.allow.anonymous", Boolean, "false", nil, Low, ReadOnly, acts | internal,
 		"If true, a node with authentication or an authorizer serves /metrics and /debug/pprof to anybody, unless it has a token. Metrics name topics, groups and clients."},
 	{"gregor.console.listener", String, null, webListener{}, Low, ReadOnly, acts | internal,

@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -122,6 +123,36 @@ func TestMetricsOfANodeThatRestrictsAccess(t *testing.T) {
 		rig.Must(t, err)
 		rig.Must(t, changed[0].Err)
 		rig.AwaitAnswer(t, srv, "/metrics", "401")
+	})
+}
+
+func TestMetricsTokenFollowsItsFile(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		file := filepath.Join(t.TempDir(), "token")
+		srv := rig.NewNode(t, node.Place{}, map[string]string{"gregor.http.listener": "127.0.0.1:0"})
+		if err := srv.Start("gregor.http.metrics.token.location=" + file); err == nil || !strings.Contains(srv.Output(), "gregor.http.metrics.token.location") {
+			t.Fatalf("without the file: %v", err)
+		}
+		rig.Must(t, os.WriteFile(file, []byte("first\r\n"), 0o600))
+		rig.Must(t, srv.Start("gregor.http.metrics.token.location="+file))
+		client := http.Client{Transport: &http.Transport{DialContext: loopback.DialContext, DisableKeepAlives: true}}
+		want := func(token string, status int) {
+			t.Helper()
+			req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, rig.HTTPAddress(t, srv)+"/metrics", nil)
+			rig.Must(t, err)
+			req.Header.Set("Authorization", "Bearer "+token)
+			resp, err := client.Do(req)
+			rig.Must(t, err)
+			if resp.Body.Close(); resp.StatusCode != status {
+				t.Errorf("the token %q gets %s", token, resp.Status)
+			}
+		}
+		want("first", http.StatusOK)
+		rig.Must(t, os.WriteFile(file, []byte("second"), 0o600))
+		want("first", http.StatusUnauthorized)
+		want("second", http.StatusOK)
+		rig.Must(t, os.Remove(file))
+		want("", http.StatusUnauthorized)
 	})
 }
 

@@ -141,10 +141,10 @@ prune:
   scope: [] # prefixes of names, or ["*"] for all
 
 # With authentication, requests for the metrics of the nodes and the mirror must send a token. The chart creates it in the
-# Secret NAME-metrics, as the token of a ServiceAccount without a role. "gregor.http.ssl.enable: true" in config adds
-# TLS for the nodes. The ServiceMonitor uses both.
+# Secret NAME-metrics. "gregor.http.ssl.enable: true" in config adds TLS
+# for the nodes. The ServiceMonitor uses both.
 metrics:
-  secret: "" # your own Secret with the key "token", also without authentication. Restart the pods after you change it
+  secret: "" # your own Secret with the key "token", also without authentication
 
 serviceMonitor:
   enabled: false # needs the Prometheus Operator. The label job is NAMESPACE/RELEASE

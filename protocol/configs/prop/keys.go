@@ -108,6 +108,7 @@ var (
 	GregorHTTPAllowAnonymous                             = Bool{"gregor.http.allow.anonymous"}                                // broker
 	GregorHTTPListener                                   = String{"gregor.http.listener"}                                     // broker
 	GregorHTTPMetricsToken                               = Secret{"gregor.http.metrics.token"}                                // broker
+	GregorHTTPMetricsTokenLocation                       = String{"gregor.http.metrics.token.location"}                       // broker
 	GregorHTTPPprofEnable                                = Bool{"gregor.http.pprof.enable"}                                   // broker
 	GregorHTTPSSLEnable                                  = Bool{"gregor.http.ssl.enable"}                                     // broker
 	GregorMetricsGroupsMax                               = Int{"gregor.metrics.groups.max"}                                   // broker

@@ -200,10 +200,7 @@ check_metrics_token() {
     any(.spec.containers[0].volumeMounts[]; .mountPath == "/etc/gregor-metrics")'
   for values in auth.secret=b 'config.listener\.name\.external\.ssl\.client\.auth=required'; do
     render $chart --set "$all,$values"
-    # Without data in the Secret, each rendering is the same.
-    has 'kind("Secret") | every(.metadata.name == "kafka-metrics" and .data == null and .stringData == null and
-      .metadata.annotations["kubernetes.io/service-account.name"] == "kafka-metrics")'
-    has 'kind("ServiceAccount") | map(.metadata.name) == ["kafka-metrics"]'
+    has 'kind("Secret") | every(.metadata.name == "kafka-metrics" and .type == null and (.data.token | length) > 40)'
     has 'kind("StatefulSet") + kind("Deployment") | pods | length == 3 and all('"$mounts"')'
     has 'kind("Job") | pods | every('"$mounts"' | not)'
     has 'kind("ServiceMonitor") | length == 2 and all(.spec.endpoints[0].authorization.credentials == {name: "kafka-metrics", key: "token"})'

@@ -39,7 +39,7 @@ configure() {
   if [[ -n ${RACK-} || ($roles == *broker* && -v RACK) ]]; then
     echo "broker.rack=${RACK:?the pod has no label with its zone: see racks in values.yaml}"
   fi
-  [[ -z $token ]] || echo "gregor.http.metrics.token=$token"
+  [[ -z $token ]] || echo gregor.http.metrics.token.location=/etc/gregor-metrics/token
   [[ -z $login ]] || login_properties 0
 }
 

@@ -11,12 +11,17 @@
 } >/tmp/gregor/source.properties
 
 # The mirror ends if a cluster does not answer at its start, and a pod that crashes can fail `helm install --wait`.
+token_has_changed() {
+  local before=$token
+  [[ -n $token ]] && token=$(tr -d '\r' </etc/gregor-metrics/token) && [[ $token != "$before" ]]
+}
+
 trap 'kill $! 2>/dev/null; wait; exit' TERM
 while :; do
   GREGOR_METRICS_TOKEN=$token gregor mirror run --source source "$@" &
   mirror=$!
-  while kill -0 $mirror 2>/dev/null && ! login_has_changed; do sleep 5; done
-  kill $mirror 2>/dev/null || true # it reads the nodes' password only at its start
+  while kill -0 $mirror 2>/dev/null && ! login_has_changed && ! token_has_changed; do sleep 5; done
+  kill $mirror 2>/dev/null || true # it reads the nodes' password and the token only at its start
   wait $mirror || (($? != 2)) || exit 2 # no repetition cures wrong arguments
   sleep 5 &
   wait $!

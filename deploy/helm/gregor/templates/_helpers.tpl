@@ -71,16 +71,15 @@ affinity: {nodeAffinity: {{ toJson . }}}
 {{- if and $.Values.tls.secret (hasSuffix "ssl.client.auth" $key) (eq (toString $value) "required") }}{{ $hidesNames = true }}{{ end }}
 {{- end }}
 {{- $isOpen := get $config "gregor.http.allow.anonymous" | toString | trim | lower | eq "true" }}
-{{- $isGiven := or (.Values.metrics).secret (hasKey $config "gregor.http.metrics.token") }}
+{{- $isGiven := or (.Values.metrics).secret (hasKey $config "gregor.http.metrics.token") (hasKey $config "gregor.http.metrics.token.location") }}
 {{- if and $hidesNames (not $isOpen) (not $isGiven) }}{{ include "gregor.name" . }}-metrics{{ end }}
 {{- end }}
 
 {{/*
 The volume and the mount of that Secret, for the pods that serve metrics. The Job "before" could not wait for it.
-With items, a pod starts only when Kubernetes has filled in the key.
 */}}
 {{- define "gregor.createdTokenVolume" -}}
-{{- with include "gregor.createdToken" . }}- {name: metrics-token, secret: {secretName: {{ . }}, items: [{key: token, path: token}]}}{{ end }}
+{{- with include "gregor.createdToken" . }}- {name: metrics-token, secret: {secretName: {{ quote . }}}}{{ end }}
 {{- end }}
 {{- define "gregor.createdTokenMount" -}}
 {{- if include "gregor.createdToken" . }}- {name: metrics-token, mountPath: /etc/gregor-metrics}{{ end }}

@@ -1,20 +1,12 @@
 {{- /*
-Kubernetes writes the token into this Secret. A token that the chart drew itself would change with each run of
-`helm template` and Argo CD, which cannot look up the installed one. The account has no role, and no pod runs as it.
+Helm keeps the installed token. `helm template` and Argo CD cannot look it up, and draw another, which the pods follow.
 */}}
 {{- with include "gregor.createdToken" . }}
 apiVersion: v1
-kind: ServiceAccount
-metadata:
-  name: {{ . }}
-  labels: {{ include "gregor.labels" $ }}
-automountServiceAccountToken: false
----
-apiVersion: v1
 kind: Secret
-type: kubernetes.io/service-account-token
 metadata:
   name: {{ . }}
   labels: {{ include "gregor.labels" $ }}
-  annotations: {kubernetes.io/service-account.name: {{ . }}}
+data:
+  token: {{ dig "data" "token" (randAlphaNum 32 | b64enc) (lookup "v1" "Secret" $.Release.Namespace .) | quote }}
 {{- end }}
