@@ -77,6 +77,24 @@ func (s *Schema) Encode(dst, value []byte, message string) (_ []byte, err error)
 	return proto.MarshalOptions{Deterministic: true}.MarshalAppend(appendIndexes(dst, path), m)
 }
 
+// LiteralFields has the fields of a message whose JSON need not be a string, under both of their names. The name "" means the first message.
+func (s *Schema) LiteralFields(message string) map[string]bool {
+	y, _ := find(s.messages(), message)
+	if y == nil {
+		return nil
+	}
+	_, descriptor, err := s.findDescriptor(y.name)
+	literals := map[string]bool{}
+	for i := 0; err == nil && i < descriptor.Fields().Len(); i++ { // Encode reports the error
+		field := descriptor.Fields().Get(i)
+		isText := field.Kind() == protoreflect.StringKind || field.Kind() == protoreflect.BytesKind ||
+			field.Message() != nil && field.Message().FullName() == "google.protobuf.StringValue"
+		literals[string(field.Name())] = !isText || field.IsList()
+		literals[field.JSONName()] = !isText || field.IsList()
+	}
+	return literals
+}
+
 // plain removes the library's prefix from an error, and the position, which is not that in the user's text.
 func plain(err error) error {
 	text := strings.TrimSpace(strings.TrimPrefix(err.Error(), "proto:"))

@@ -14,7 +14,7 @@ import (
 )
 
 // PositionHelp lists the forms of a position.
-const PositionHelp = "earliest, latest, an offset, a time like 2026-01-31T12:00:00Z, or a duration like 15m before now"
+const PositionHelp = "earliest, latest, an offset, a time like 2026-01-31T12:00:00Z or 1769860800000, or a duration like 15m before now"
 
 // Position is a place in each of several logs. The zero value is their end.
 type Position struct {
@@ -31,7 +31,7 @@ func ParsePosition(flag, text string) (Position, error) {
 	if text == "latest" || text == "end" {
 		return Position{}, nil
 	}
-	if n, err := strconv.ParseInt(text, 10, 64); err == nil && n >= 0 {
+	if n, err := strconv.ParseInt(text, 10, 64); err == nil && n >= 0 && !isEpochMs(text) {
 		return Position{Offset: &n}, nil
 	}
 	if t, ok := ParseTime(text); ok {
@@ -40,7 +40,22 @@ func ParsePosition(flag, text string) (Position, error) {
 	return Position{}, human.Usage("--%s %q: write %s", flag, text, PositionHelp)
 }
 
-// ParseTime parses a date, a time, or a duration before now, such as 15m or 2d. The default zone is UTC. Times before
+// isEpochMs reports whether a text has 13 digits, as the times from 2001 to 2286 do. Few logs have offsets that large, and
+// a plus sign marks those.
+func isEpochMs(text string) bool {
+	return len(text) == 13 && text[0] != '0' && strings.Trim(text, "0123456789") == ""
+}
+
+// OffsetText returns an offset as ParsePosition reads it.
+func OffsetText(offset int64) string {
+	text := strconv.FormatInt(offset, 10)
+	if isEpochMs(text) {
+		return "+" + text
+	}
+	return text
+}
+
+// ParseTime parses a date, a time, ms since 1970, or a duration before now, such as 15m or 2d. The default zone is UTC. Times before
 // 1970 become 1970, because negative timestamps have special meanings.
 func ParseTime(text string) (time.Time, bool) {
 	t, ok := parseTime(text, time.Now())
@@ -48,6 +63,9 @@ func ParseTime(text string) (time.Time, bool) {
 }
 
 func parseTime(text string, now time.Time) (time.Time, bool) {
+	if ms, err := strconv.ParseInt(text, 10, 64); err == nil && isEpochMs(text) {
+		return time.UnixMilli(ms), true
+	}
 	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04Z07:00", "2006-01-02T15:04:05", "2006-01-02T15:04", time.DateOnly} {
 		if t, err := time.Parse(layout, strings.Replace(strings.TrimSuffix(text, " UTC"), " ", "T", 1)); err == nil {
 			return t, true

@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"net"
 	"os"
 	"strings"
 
@@ -145,10 +147,13 @@ func (o *Options) readAgain() map[string]string {
 // LacksQuorum reports whether Open has found no active controller, and none has answered since.
 func (o *Options) LacksQuorum() bool { return o.cluster.LacksQuorum() }
 
-// Error adds the addresses of the brokers to an error. It names a missing quorum, because that is the likely cause.
+// Error adds the addresses of the brokers to an error of the network. It names a missing quorum, because that is the likely cause.
 func (o *Options) Error(err error) error {
+	if _, isNetwork := errors.AsType[net.Error](err); isNetwork || errors.Is(err, io.EOF) {
+		err = fmt.Errorf("%w (cluster at %s)", err, strings.Join(o.Brokers, ","))
+	}
 	if o.LacksQuorum() && !strings.Contains(err.Error(), dial.ErrNoQuorum.Error()) {
 		err = errors.Join(err, dial.ErrNoQuorum)
 	}
-	return fmt.Errorf("%s: %w", strings.Join(o.Brokers, ","), err)
+	return err
 }

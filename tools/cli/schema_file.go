@@ -76,7 +76,8 @@ func readSchemaText(cmd *cobra.Command, path string) (string, error) {
 	case !utf8.Valid(text):
 		return "", fmt.Errorf("%s is not UTF-8; save it as UTF-8", path)
 	}
-	return string(text), nil
+	// In a .proto file only LF ends a comment, so the first one would hide all later lines of a file with bare CRs.
+	return strings.NewReplacer("\r\n", "\r\n", "\r", "\n").Replace(string(text)), nil
 }
 
 // guessSchemaFormat returns "" for a text such as {"type":"string"}, which is valid in two formats.

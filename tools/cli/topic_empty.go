@@ -4,17 +4,20 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gregorbroker/gregor/tools/admin"
 	"github.com/gregorbroker/gregor/tools/admin/topic"
 	"github.com/gregorbroker/gregor/tools/cli/command"
 	"github.com/gregorbroker/gregor/tools/human"
 )
 
 func newTopicEmptyCommand(o *Options, complete cobra.CompletionFunc) *cobra.Command {
-	var before []int64
+	var texts []string
 	cmd := &cobra.Command{
 		Use: "empty TOPIC", Short: "Purge a topic's records, and keep the topic", ValidArgsFunction: complete,
 		Long: `empty deletes the records that a topic has now. They cannot be undeleted. The topic keeps
@@ -28,8 +31,12 @@ It refuses internal and protected topics, and those that are only compacted.`,
 			return nil
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
+			before, keptSince, err := parseBefore(texts)
+			if err != nil {
+				return err
+			}
 			return Show(cmd, o, destructive(cmd, o, "", func(ctx context.Context, cl *kgo.Client) ([]topic.Emptied, error) {
-				plan, err := topic.PlanEmpty(ctx, cl, args[0], before)
+				plan, err := topic.PlanEmpty(ctx, cl, args[0], before, keptSince)
 				if err != nil || command.DryRun(cmd) {
 					return plan, err
 				}
@@ -37,9 +44,23 @@ It refuses internal and protected topics, and those that are only compacted.`,
 			}), printEmptiedTopics)
 		},
 	}
-	cmd.Flags().Int64SliceVar(&before, "before", nil, "keep the records from these `offsets` on: one for each partition, comma separated")
+	cmd.Flags().StringSliceVar(&texts, "before", nil, "keep the records from this `position` on: a time like 2026-01-31 or 7d, or an offset for each partition, comma separated")
 	command.Previews(cmd, "delete the records")
 	return cmd
+}
+
+func parseBefore(texts []string) (offsets []int64, keptSince time.Time, _ error) {
+	for _, text := range texts {
+		switch p, _ := admin.ParsePosition("before", strings.TrimSpace(text)); {
+		case p.Offset != nil:
+			offsets = append(offsets, *p.Offset)
+		case !p.Time.IsZero() && len(texts) == 1:
+			keptSince = p.Time
+		default:
+			return nil, keptSince, human.Usage("--before %s: write one time, like 2026-01-31T12:00:00Z or 7d, or an offset for each partition", text)
+		}
+	}
+	return offsets, keptSince, nil
 }
 
 func printEmptiedTopics(t io.Writer, list []topic.Emptied) {

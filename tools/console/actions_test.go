@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -82,7 +83,7 @@ func TestEmptyingKeepsLaterRecords(t *testing.T) {
 	b.get("/topics/compacted/empty").is(http.StatusBadRequest).has("compact,delete")
 	b.get("/topics/protected/empty").is(http.StatusBadRequest).has("protected from deletion")
 	for _, wrong := range [][]int64{{0}, {-1, 0}, {0, 2}} {
-		if plan, err := topic.PlanEmpty(t.Context(), cl, "t", wrong); err == nil {
+		if plan, err := topic.PlanEmpty(t.Context(), cl, "t", wrong, time.Time{}); err == nil {
 			t.Errorf("--before %v gives %v", wrong, plan)
 		}
 	}

@@ -169,7 +169,7 @@ func (c *call) consume(ctx context.Context, cl *kgo.Client, f *formatter, done f
 		partitions = []int32{int32(c.number("partition", 0))}
 	}
 	defer cli.WatchLeaders(ctx, cl, topics, partitions)()
-	out, count := consume.NewOutput(c.out.(*output).Writer, f.write), int64(0) // a write that is given up must not share the error of c.out
+	out, count := consume.NewOutput(c.out.(*output).Writer), int64(0) // a write that is given up must not share the error of c.out
 	defer func() {
 		fmt.Fprintf(c.err, "Processed a total of %d messages\n", count)
 		if c.has("enable-systest-events") {
@@ -189,7 +189,7 @@ func (c *call) consume(ctx context.Context, cl *kgo.Client, f *formatter, done f
 			if most >= 0 {
 				records = records[:min(int64(len(records)), most-count)]
 			}
-			printed, err := out.Print(ctx, records)
+			printed, err := out.Print(ctx, f.lines(records))
 			count += int64(printed)
 			switch {
 			case errors.Is(err, context.Canceled):

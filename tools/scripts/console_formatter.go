@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
+	"io"
 	"maps"
 	"math"
 	"strconv"
@@ -128,4 +129,17 @@ func deserializer(c *call, class string) func([]byte) string {
 	}
 	fmt.Fprintf(c.err, "Unable to instantiate a deserializer from %s\n", class)
 	return plain
+}
+
+// lines returns the argument of consume.Output.Print.
+func (f *formatter) lines(records []*kgo.Record) func([]byte) ([]byte, error) {
+	return func(lines []byte) ([]byte, error) {
+		if len(records) == 0 {
+			return lines, io.EOF
+		}
+		out := bytes.NewBuffer(lines)
+		f.write(out, records[0])
+		records = records[1:]
+		return out.Bytes(), nil
+	}
 }

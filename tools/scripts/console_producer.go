@@ -91,12 +91,12 @@ func runConsoleProducer(ctx context.Context, c *call) error {
 	if err != nil {
 		return err
 	}
-	cl, err := c.open(append(options, kgo.ClientID(cmp.Or(p["client.id"], "console-producer")), kgo.AllowAutoTopicCreation())...)
+	cl, err := c.open(append(options, kgo.ClientID(cmp.Or(p["client.id"], "console-producer")))...)
 	if err != nil {
 		return err
 	}
 	defer cl.Close()
-	return producerError(ctx, c.value("topic"), w.Run(ctx, cl, produce.Input{Reader: c.in, Parse: lines.Parse, LikeJava: true}))
+	return producerError(ctx, c.value("topic"), w.Run(ctx, cl, produce.Input{Reader: c.in, Parse: produce.ParseWith(lines.Parse), LikeJava: true}))
 }
 
 // producerSettings applies the options and the properties that are supported. Other properties of a Java producer are ignored.
@@ -110,7 +110,7 @@ func (c *call) producerSettings(p map[string]string) (_ produce.Settings, err er
 		}
 		return int(min(max(c.number(option, otherwise), 0), math.MaxInt32))
 	}
-	s := produce.Settings{Topic: c.value("topic"), Acks: cmp.Or(c.value("request-required-acks"), p["acks"], "-1"), Compression: "none", Sync: c.has("sync"), SignalGrace: finishTimeout,
+	s := produce.Settings{Topic: c.value("topic"), Acks: cmp.Or(c.value("request-required-acks"), p["acks"], "-1"), Compression: "none", CreatesTopic: true, Sync: c.has("sync"), SignalGrace: finishTimeout,
 		Limit:      produce.Limit{Bytes: number("", "max.request.size", 1<<20), Property: "max.request.size"},
 		BatchBytes: number("max-partition-memory-bytes", "", int64(number("batch-size", "batch.size", math.MaxInt32))),
 		Linger:     time.Duration(number("timeout", "linger.ms", 100)) * time.Millisecond,

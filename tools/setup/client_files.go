@@ -67,6 +67,8 @@ func librdkafkaFile(c Cluster, port Port, l login, _ string) file {
 		set("enable.idempotence", true),
 		comment("Without this key, a consumer accepts records that were damaged on their way. Producers ignore it."),
 		set("check.crcs", true),
+		comment("Without this key, a key goes to another partition than from Java, so tombstones miss it. Consumers ignore it."),
+		set("partitioner", "murmur2_random"),
 	}
 	if !c.Secure {
 		return f

@@ -43,12 +43,13 @@ func TestOnlyNewFilesOfApplicationsGetTimeouts(t *testing.T) {
 	s.wantText("admin/"+JavaFile, "timeout", false)
 }
 
-func TestOnlyNewFilesLetLibrdkafkaCheckCRCs(t *testing.T) {
-	const line = "check.crcs=true\n"
-	s := newSite(t)
-	s.run(Request{Combined: hosts("a"), Clients: hosts("earlier")})
-	s.edit("clients/earlier/"+LibrdkafkaFile, line, "")
-	s.run(Request{Combined: hosts("b"), Clients: hosts("earlier new")})
-	s.wantText("clients/new/"+LibrdkafkaFile, line, true)
-	s.wantText("clients/earlier/"+LibrdkafkaFile, line, false)
+func TestOnlyNewFilesChangeTheDefaultsOfLibrdkafka(t *testing.T) {
+	for _, line := range []string{"check.crcs=true\n", "partitioner=murmur2_random\n"} {
+		s := newSite(t)
+		s.run(Request{Combined: hosts("a"), Clients: hosts("earlier")})
+		s.edit("clients/earlier/"+LibrdkafkaFile, line, "")
+		s.run(Request{Combined: hosts("b"), Clients: hosts("earlier new")})
+		s.wantText("clients/new/"+LibrdkafkaFile, line, true)
+		s.wantText("clients/earlier/"+LibrdkafkaFile, line, false)
+	}
 }

@@ -53,8 +53,8 @@ func TestConsumeEndsWhereFromWouldBegin(t *testing.T) {
 	}
 	rig.Must(t, txn.BeginTransaction())
 	writeAt(t, txn, "txn", 0, 3)
-	for until, want := range map[string]string{"2": "0", "4": "0 1", "4 --committed": "0", "-1": "0 1 2", "-1 --committed": "0", "7 --committed": "0 2", "2200-01-01 --committed": "0 2"} {
-		p.run("consume txn --until "+until).want(0, ``, `^$`).wantWords(want)
+	for until, want := range map[string]string{"2": "0", "4 --committed=false": "0 1", "4": "0", "-1 --committed=false": "0 1 2", "-1": "0", "7": "0 2", "2200-01-01": "0 2"} {
+		p.run("consume txn --until "+until).want(0, ``, ``).wantWords(want)
 	}
 
 	for i, key := range strings.Fields("a b b b b c") {

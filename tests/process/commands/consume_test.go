@@ -136,17 +136,17 @@ func TestConsumeEndsAfterTailsWithoutRecords(t *testing.T) {
 		}
 	}
 	transaction("open") // the markers of earlier transactions precede it
-	p.run("consume t --committed").want(0, `^kept\n$`, ``)
-	p.run("consume t").want(0, `^kept\naborted\nopen\n$`, ``)
-	p.run("consume t --from -2").want(0, `^aborted\nopen\n$`, ``)
+	p.run("consume t").want(0, `^kept\n$`, ``)
+	p.run("consume t --committed=false").want(0, `^kept\naborted\nopen\n$`, ``)
+	p.run("consume t --from -2 --committed=false").want(0, `^aborted\nopen\n$`, ``)
 	p.run("consume t --from -1 --committed").want(0, `^kept\n$`, ``)
-	p.run("consume t --from 5 --committed").want(0, `^$`, `^$`) // the end of the open transaction
+	p.run("consume t --from 5 --committed").want(0, `^$`, `^[^\n]*open transaction[^\n]*\n$`) // the end of the open transaction
 
 	// The cleaner keeps the last batch of a producer without its records, and with its offsets.
 	p.proxy.Inject(faultproxy.Fault{Key: kmsg.Fetch, Change: func(_ kmsg.Request, resp kmsg.Response) {
 		resp.(*kmsg.FetchResponse).Topics[0].Partitions[0].RecordBatches = emptyBatch(0, 4)
 	}})
-	p.run("consume t").want(0, `^$`, `^$`)
+	p.run("consume t").want(0, `^$`, `^[^\n]*open transaction[^\n]*\n$`)
 }
 
 func TestConsumeFromAnOffsetOrTheLastRecords(t *testing.T) {

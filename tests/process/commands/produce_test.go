@@ -143,6 +143,6 @@ func TestProduceReadsWhatConsumePrints(t *testing.T) {
 	if copied := p.run("consume to -o json").stdout; strings.ReplaceAll(copied, `"topic":"to"`, `"topic":"from"`) != original {
 		t.Errorf("the copy is\n%s\nwant\n%s", copied, original)
 	}
-	bad := `{"name":"ann"}` + "\n" + `{"key":"k"}` + "\n" + `{"value":{"a":"aGk="}}` + "\n" + `{"value":"a"}{"value":"b"}` + "\n" + `{"value":"ok"}`
-	p.runWithInput(bad, "produce to --input json").want(1, `1 record written`, `line 1: unknown field "name".*\n.*line 2: .*missing.*\n.*line 3: .*must be a string.*\n.*line 4: text follows`)
+	bad := `{"name":"ann"}` + "\n" + `{"key":"k"}` + "\n" + `{"value":{"base64":"a b"}}` + "\n" + `{"value":"a"}{"value":"b"}` + "\n" + `{"value":"ok"}`
+	p.runWithInput(bad, "produce to --input json").want(1, `1 record written`, `line 1: unknown field "name".*\n.*line 2: .*missing.*\n.*line 3: .*does not contain Base64.*\n.*line 4: text follows`)
 }

@@ -173,8 +173,8 @@ func (c *connector) check(ctx context.Context) (*greeting, error) {
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
-	if len(slices.Compact(slices.Clone(texts))) == 1 {
-		return nil, fmt.Errorf("%s: %s", strings.Join(c.bootstrap, ","), texts[0])
+	if len(texts) > 1 && len(slices.Compact(slices.Clone(texts))) == 1 { // a long list would hide the cause
+		return nil, fmt.Errorf("%s (the same at each of %s)", texts[0], strings.Join(c.bootstrap, ","))
 	}
 	for i, address := range c.bootstrap {
 		texts[i] = address + ": " + texts[i]

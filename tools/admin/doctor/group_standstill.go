@@ -12,6 +12,7 @@ import (
 	"github.com/gregorbroker/gregor/internal/lazyregexp"
 	"github.com/gregorbroker/gregor/protocol/conn/usage"
 	"github.com/gregorbroker/gregor/protocol/extensions"
+	"github.com/gregorbroker/gregor/tools/admin"
 	"github.com/gregorbroker/gregor/tools/admin/group"
 	"github.com/gregorbroker/gregor/tools/human"
 )
@@ -115,8 +116,8 @@ func (s *standstill) problem(p laggingPartition) string {
 
 func (s *standstill) skipAdvice(p laggingPartition) string {
 	return fmt.Sprintf(". If it always fails at this record, stop the group, and skip the record with "+
-		"'gregor group reset %s %s --partition %d --to %d --execute'",
-		shellWordOr(s.Group, "<the group>"), shellWordOr(p.Topic, "<the topic>"), p.Partition, p.Offset+1)
+		"'gregor group reset %s %s --partition %d --to %s --execute'",
+		shellWordOr(s.Group, "<the group>"), shellWordOr(p.Topic, "<the topic>"), p.Partition, admin.OffsetText(int64(p.Offset)+1))
 }
 
 func lagText(g laggingGroup) string {

@@ -43,7 +43,7 @@ var (
 	records = sync.Pool{New: func() any { return new(kgo.Record) }}
 )
 
-// Partition returns the partition of a key, which must not be nil.
+// Partition returns the partition of a key, which must not be nil. The zero value is Murmur2.
 func (p Partitioner) Partition(key []byte, partitions int32) int32 {
 	switch p {
 	case CRC32:

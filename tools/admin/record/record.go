@@ -59,8 +59,8 @@ func (r *Record) Readable(part schema.Part) []byte {
 }
 
 // SchemaHeader returns the value of the last header that has the schema id of a part, or nil.
-func SchemaHeader(r *batch.Record, part schema.Part) (value []byte) {
-	for _, h := range r.Headers {
+func SchemaHeader(headers []batch.Header, part schema.Part) (value []byte) {
+	for _, h := range headers {
 		if string(h.Key) == part.Header() {
 			value = h.Value
 		}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"github.com/gregorbroker/gregor/schemas"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"net/http"
 	"time"
 )
@@ -32,16 +31,6 @@ func (p Part) String() string { return [...]string{"key", "value"}[p] }
 
 // Header returns the name of the record header that can have the schema id of p.
 func (p Part) Header() string { return [...]string{schemas.KeyHeader, schemas.ValueHeader}[p] }
-
-// HeaderOf returns the value of r's last header with that name, or nil.
-func (p Part) HeaderOf(r *kgo.Record) (value []byte) {
-	for _, h := range r.Headers {
-		if h.Key == p.Header() {
-			value = h.Value
-		}
-	}
-	return value
-}
 
 // Decoded is a key or value with a schema id, unless it is the zero value. It has either JSON or Err.
 type Decoded struct {

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -29,8 +30,9 @@ type Emptied struct {
 	Result    string `json:"result"`
 }
 
-// PlanEmpty returns an entry for each partition, or an error. `before` has an offset for each partition; nil means their ends.
-func PlanEmpty(ctx context.Context, cl *kgo.Client, name string, before []int64) (plan []Emptied, _ error) {
+// PlanEmpty returns an entry for each partition, or an error. `before` has an offset for each partition. If it is nil, each
+// partition keeps its records from the first one that is as new as `keptSince`, or none if that is zero.
+func PlanEmpty(ctx context.Context, cl *kgo.Client, name string, before []int64, keptSince time.Time) (plan []Emptied, _ error) {
 	found, err := admin.DescribeTopics(ctx, cl, []string{name})
 	if err = cmp.Or(err, found.Err(name)); err == nil {
 		err = refuseEmptying(ctx, cl, name)
@@ -40,9 +42,9 @@ func PlanEmpty(ctx context.Context, cl *kgo.Client, name string, before []int64)
 	}
 	all := found.Partitions(name)
 	if before != nil && len(before) != len(all) {
-		return nil, human.Usage("--before: write one offset for each partition; topic %s has %d", name, len(all))
+		return nil, human.Usage("--before: write a time, or one offset for each partition; topic %s has %d", name, len(all))
 	}
-	ranges := admin.Position{}.Resolve(ctx, cl, found, all)
+	ranges := admin.Position{Time: keptSince}.Resolve(ctx, cl, found, all)
 	for i, tp := range all {
 		r := ranges[tp]
 		if before != nil {

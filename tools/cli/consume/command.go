@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -23,16 +24,30 @@ type flags struct {
 	query, queryAs, queryIn                 string
 	partitions                              []int32 // nil = all
 	timeout                                 time.Duration
-	follow, committed, decode               bool
+	follow, committed, decode, latest       bool
+	keyText, format                         string
+	key                                     []byte   // nil without --key
+	template                                template // nil without --format
+	toldOfDecode                            bool
 	count                                   int64
 	decoding                                *decoding      // nil without --decode
 	filter                                  *filter.Filter // nil without --filter
 	stop                                    position       // of --until
 }
 
-const description = `consume prints the values of all records that exist now, and ends. With --follow it
-waits for more. If it cannot read a partition to its end, it prints the others, names
-the partition, and exits with status 1.
+const description = `consume prints the values of all committed records that exist now, and ends. With --follow
+it waits for more. A notice says when an open transaction holds records back. If it cannot read a
+partition to its end, it prints the others, names the partition, and exits with status 1.
+With --committed=false it prints all records, and -o json gives those of an aborted or undecided
+transaction the field "transaction". With --group and --follow, all transactions count as undecided.
+
+--latest prints the last value of each key in each partition, and nothing for a key whose last
+record is a tombstone. It reads the range twice, and holds at most 10 million keys. --filter
+then reads only these last values.
+
+--format knows the verbs of rpk and kcat: %t topic, %p partition, %o offset, %d or %T timestamp,
+%k key, %v or %s value, %K and %V or %S their lengths, %h headers, %H their number, and %i a counter.
+Modifiers are those of rpk, such as %v{hex}, %d{go[15:04:05]} and %h{%k=%v }. End it with \n.
 
 With --from OFFSET, a partition that ends before the offset is an error. A notice names
 offsets that were deleted. A time stands for the first offset whose timestamp is at least
@@ -40,8 +55,7 @@ as new, so older records after that offset are printed too.
 With --until it ends each partition where --from would begin it: before that offset, or before the
 first record from that time on. A record that follows with an older timestamp is not printed.
 So --until X and --from X together print each record once, and --until -10 leaves out the
-last 10 records of each partition. If --until is after the end, it means the present end,
-or with --committed the first open transaction.
+last 10 records of each partition. If --until is after the end, it means the present end.
 
 With --filter it fetches the whole range, and prints only the records that match, like the
 console's search. The filter reads the stored bytes, or with --decode the JSON. --from -10
@@ -69,6 +83,8 @@ func Command() *cobra.Command {
 		Example: `  gregor consume orders -b broker:9092
   gregor consume orders --from -10 --follow
   gregor consume orders --from 15m -o json | jq .value
+  gregor consume orders --format '%p %o %k %v\n'
+  gregor consume users --key ann --latest
   gregor consume orders --decode | jq .total
   gregor consume orders --partition 2 --from 2026-01-31
   gregor consume orders --from 2h --until 1h --filter 'paid AND Köln'
@@ -80,7 +96,7 @@ func Command() *cobra.Command {
 			if _, err := command.WantsJSON(f.Output); err != nil { // -o is the offset in rpk and kcat
 				return human.Usage("%v; use --from for an offset", err)
 			}
-			if err := f.parseFilter(cmd); err != nil {
+			if err := cmp.Or(f.parseFilter(cmd), f.parseFormat(cmd)); err != nil {
 				return err
 			}
 			if f.decode {
@@ -93,7 +109,7 @@ func Command() *cobra.Command {
 	f.RegisterRegistry()
 	cmd.ValidArgsFunction = cli.Complete(&f.Options, cli.Topics)
 	fl := cmd.Flags()
-	fl.StringVar(&f.from, "from", "start", "`position` to begin at: start or earliest, end or latest, an offset, -N for the last N records of each partition, a date like 2026-01-31, a time like 2026-01-31T12:00:00Z (UTC without a zone), or a duration like 15m or 2d before now")
+	fl.StringVar(&f.from, "from", "start", "`position` to begin at: start or earliest, end or latest, an offset, -N for the last N records of each partition, a date like 2026-01-31, a time like 2026-01-31T12:00:00Z (UTC without a zone) or 1769860800000, or a duration like 15m or 2d before now")
 	fl.StringVar(&f.until, "until", "end", "`position` to end before, written like --from; it never waits for records")
 	fl.StringVar(&f.query, "filter", "", "print only the records that match this `query`; AND joins up to 8 parts")
 	fl.StringVar(&f.queryAs, "filter-as", "text", "`kind` of the filter: text in any case, regex (RE2), or json for a path with a comparison, like $.items[*].id == \"a\"")
@@ -103,11 +119,30 @@ func Command() *cobra.Command {
 	fl.DurationVar(&f.timeout, "timeout", 30*time.Second, "stop reading a partition if it delivers nothing for this `duration`; --follow keeps trying")
 	fl.Int64VarP(&f.count, "count", "n", 0, "exit after this `number` of records; 0 means no limit")
 	fl.BoolVarP(&f.follow, "follow", "f", false, "wait for more records at the end")
-	fl.BoolVar(&f.committed, "committed", false, "leave out records of transactions that are open or were aborted")
+	fl.BoolVar(&f.committed, "committed", true, "leave out records of transactions that are open or were aborted")
+	fl.StringVar(&f.keyText, "key", "", "print only the records with exactly this `key`; with --decode, its JSON")
+	fl.BoolVar(&f.latest, "latest", false, "print only the last value of each key")
+	fl.StringVar(&f.format, "format", "", "`template` of each line, such as '%p %o %k %v\\n'")
 	fl.StringVarP(&f.keySeparator, "key-separator", "k", "", "print the key too, and this `text` between key and value")
 	fl.StringVar(&f.share, "share", "", "take the records from this share `group`, so that no other member gets them")
 	fl.BoolVar(&f.decode, "decode", false, "print Avro, Protobuf and JSON Schema records as JSON, with the schemas of a registry")
 	return command.Acts(cmd)
+}
+
+// parseFormat sets f.template.
+func (f *flags) parseFormat(cmd *cobra.Command) (err error) {
+	switch {
+	case !cmd.Flags().Changed("format"):
+		return nil
+	case f.JSON() || f.keySeparator != "":
+		return human.Usage("--format excludes -o json and --key-separator; leave out one of them")
+	case !strings.Contains(f.format, "%"):
+		return human.Usage("--format %q has no verb: write -o json, or a template with %s", f.format, templateHelp)
+	}
+	if f.template, err = parseTemplate(f.format); err != nil {
+		return human.Usage("--format: %v", err)
+	}
+	return nil
 }
 
 // runShare reads as a member of a share group.
@@ -117,8 +152,8 @@ func (f *flags) runShare(cmd *cobra.Command, topics []string) error {
 		return human.Usage("--share: name a share group ('gregor share list' shows them)")
 	case given("from") || given("committed"):
 		return human.Usage("with --share the group decides what is read; use 'gregor share reset' instead of --from, and 'gregor share create --isolation' instead of --committed")
-	case given("until") || given("filter"):
-		return human.Usage("--share excludes --until and --filter, because a member would use up records that it does not print; leave out --share")
+	case given("until") || given("filter") || given("key") || f.latest:
+		return human.Usage("--share excludes --until, --key, --latest and --filter, because a member would use up records that it does not print; leave out --share")
 	case given("group") || given("partition"):
 		return human.Usage("--share excludes --group and --partition, because the share group assigns the partitions")
 	case given("count") && f.count < 1:
@@ -134,7 +169,7 @@ func (f *flags) runShare(cmd *cobra.Command, topics []string) error {
 	if err != nil {
 		return err
 	}
-	r := shareReader{flags: f, topics: topics, print: f.newOutput(cmd.OutOrStdout()), left: cmp.Or(f.count, -1)}
+	r := shareReader{flags: f, topics: topics, print: f.newPrinter(cmd.OutOrStdout()), left: cmp.Or(f.count, -1)}
 	return r.run(cmd.Context())
 }
 
@@ -158,6 +193,8 @@ func (f *flags) run(cmd *cobra.Command, topics []string) error {
 		return err
 	case given("until") && f.follow:
 		return human.Usage("--until ends the command and --follow does not; leave out one of them")
+	case f.latest && (f.follow || given("group") || !f.committed):
+		return human.Usage("--latest needs a fixed range of committed records; leave out --follow, --group and --committed=false")
 	case given("group") && f.group == "":
 		return human.Usage("--group: name a consumer group ('gregor group list' shows them)")
 	case slices.ContainsFunc(f.partitions, func(id int32) bool { return id < 0 }):
@@ -165,7 +202,10 @@ func (f *flags) run(cmd *cobra.Command, topics []string) error {
 	case f.group != "" && f.follow && f.partitions != nil:
 		return human.Usage("with --group and --follow the group assigns the partitions; leave out --partition")
 	}
-	print := f.newOutput(out)
+	print := f.newPrinter(out)
+	if !f.JSON() {
+		defer print.noticeUncommitted()
+	}
 	print.maxLines = f.count
 	if f.group != "" && f.follow {
 		return f.followAsMember(ctx, topics, from, print)
@@ -181,6 +221,9 @@ func (f *flags) run(cmd *cobra.Command, topics []string) error {
 		if !f.follow && !isTerminal(out) { // a bar would disturb the records on a terminal
 			r.bar = command.NewProgress(os.Stderr, "reading")
 			defer r.bar.End()
+		}
+		if f.latest {
+			return r.printLatest(ctx)
 		}
 		return r.run(ctx)
 	})

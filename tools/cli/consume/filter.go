@@ -5,16 +5,18 @@ import (
 	"context"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/schemas"
 	"github.com/gregorbroker/gregor/tools/admin/filter"
+	"github.com/gregorbroker/gregor/tools/admin/rawjson"
+	"github.com/gregorbroker/gregor/tools/admin/record"
 	"github.com/gregorbroker/gregor/tools/admin/schema"
+	"github.com/gregorbroker/gregor/tools/cli/command"
 	"github.com/gregorbroker/gregor/tools/human"
 )
 
-// parseFilter sets f.filter.
+// parseFilter sets f.filter and f.key.
 func (f *flags) parseFilter(cmd *cobra.Command) (err error) {
 	given := cmd.Flags().Changed
 	if f.query == "" && (given("filter") || given("filter-as") || given("filter-in")) {
@@ -23,37 +25,74 @@ func (f *flags) parseFilter(cmd *cobra.Command) (err error) {
 	if f.filter, err = filter.Parse(f.query, f.queryAs, f.queryIn); err != nil {
 		return human.Usage("--filter: %v", err)
 	}
+	if given("key") {
+		f.key = append([]byte{}, f.keyText...)
+	}
 	return nil
 }
 
-// searchesEncoded reports whether the filter is meant for a part of r that has a schema id, and no JSON object after it.
-func (f *flags) searchesEncoded(r *kgo.Record) bool {
-	part, data := schema.Value, r.Value
+// hasKey is the selection of --key. A decoded key matches by its JSON, and one that is a string also by its text.
+func (f *flags) hasKey(ctx context.Context, r *record.Record) (bool, error) {
+	switch {
+	case r.Key == nil || bytes.Equal(r.Key, f.key):
+		return r.Key != nil, nil
+	case f.decoding == nil:
+		if !f.toldOfDecode && isEncoded(r, schema.Key) && len(r.Key) != 8 && len(r.Key) != 16 { // numbers and UUIDs look alike
+			f.adviseDecode(r)
+		}
+		return false, nil
+	}
+	key, err := f.decoding.part(ctx, r, schema.Key)
+	if key.JSON == nil {
+		return false, err
+	}
+	return isSameJSON(key.JSON, f.key) || key.JSON[0] == '"' && bytes.Equal(rawjson.Unquote(key.JSON), f.key), nil
+}
+
+// isSameJSON ignores blanks between tokens.
+func isSameJSON(a, b []byte) bool {
+	for {
+		var tokenA, tokenB []byte
+		tokenA, a = rawjson.NextToken(a)
+		tokenB, b = rawjson.NextToken(b)
+		if isSame := bytes.Equal(tokenA, tokenB); !isSame || tokenA == nil {
+			return isSame
+		}
+	}
+}
+
+// filterSelection returns the selection of --filter.
+func (f *flags) filterSelection() selection {
+	mayNeedDecode := f.decoding == nil && f.queryAs == "json" && f.queryIn != "headers" // until a record matches
+	searched := schema.Value
 	if f.queryIn == "key" {
-		part, data = schema.Key, r.Key
+		searched = schema.Key
 	}
-	_, _, err := schemas.Unframe(data, part.HeaderOf(r))
-	return data != nil && err == nil && !bytes.HasPrefix(filter.Document(data), []byte("{"))
+	var decoded batch.Record
+	return func(ctx context.Context, r *record.Record) (bool, error) {
+		readable := &r.Record
+		if r.Decoded != nil {
+			decoded = batch.Record{Key: r.Readable(schema.Key), Value: r.Readable(schema.Value), Headers: r.Headers}
+			readable = &decoded
+		}
+		matches := f.filter.Matches(ctx, readable)
+		if err := ctx.Err(); err != nil { // after a signal the filter may have stopped early
+			return false, err
+		}
+		mayNeedDecode = mayNeedDecode && !matches
+		if mayNeedDecode && !f.toldOfDecode && isEncoded(r, searched) && !bytes.HasPrefix(filter.Document(r.Stored(searched)), []byte("{")) {
+			f.adviseDecode(r)
+		}
+		return matches, nil
+	}
 }
 
-// selector applies a filter to the records of the client library.
-type selector struct {
-	filter *filter.Filter // nil selects all records
-	record batch.Record   // its memory is reused, like that of the names
-	names  []byte         // of the headers
+func isEncoded(r *record.Record, part schema.Part) bool {
+	_, _, err := schemas.Unframe(r.Stored(part), record.SchemaHeader(r.Headers, part))
+	return r.Stored(part) != nil && err == nil
 }
 
-// selects reports whether a record matches, with a key and a value that may be decoded.
-func (s *selector) selects(ctx context.Context, key, value []byte, headers []kgo.RecordHeader) (bool, error) {
-	if s.filter == nil {
-		return true, nil
-	}
-	s.record.Key, s.record.Value = key, value
-	s.record.Headers, s.names = s.record.Headers[:0], s.names[:0]
-	for _, h := range headers {
-		s.names = append(s.names, h.Key...)
-		s.record.Headers = append(s.record.Headers, batch.Header{Key: s.names[len(s.names)-len(h.Key):], Value: h.Value})
-	}
-	matches := s.filter.Matches(ctx, &s.record)
-	return matches && ctx.Err() == nil, ctx.Err() // after a signal the filter may have stopped early
+func (f *flags) adviseDecode(r *record.Record) {
+	f.toldOfDecode = true
+	command.Notice("the record at offset %d of %s/%d has a schema id: add --decode to search such records as JSON", r.Offset, r.Topic, r.Partition)
 }

@@ -48,7 +48,8 @@ func (r *reader) findPartitions(ctx context.Context) error {
 func (r *reader) addCursors(t kmsg.MetadataResponseTopic, from position) {
 	for _, p := range t.Partitions {
 		key := partition{*t.Topic, p.Partition}
-		if r.located != nil && r.offsets.committed(key) >= 0 {
+		_, wasRead := r.ranges[key]
+		if r.located != nil && r.offsets.committed(key) >= 0 || r.repeatsRanges && !wasRead {
 			continue
 		}
 		if !r.seen[key] && (r.partitions == nil || slices.Contains(r.partitions, p.Partition)) {

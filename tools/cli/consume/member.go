@@ -17,7 +17,7 @@ import (
 )
 
 // followAsMember joins a consumer group, and commits records after it has printed them. It returns nil after a signal.
-func (f *flags) followAsMember(ctx context.Context, topics []string, from position, print *Output) error {
+func (f *flags) followAsMember(ctx context.Context, topics []string, from position, print *printer) error {
 	located, err := f.locate(ctx, topics, from)
 	if err != nil || ctx.Err() != nil {
 		return err
@@ -46,7 +46,7 @@ func (f *flags) followAsMember(ctx context.Context, topics []string, from positi
 		fetches := cl.PollFetches(ctx)
 		records := fetches.Records()
 		data := slices.DeleteFunc(slices.Clone(records), func(r *kgo.Record) bool { return r.Attrs.IsControl() })
-		printed, err := print.Print(ctx, data)
+		printed, err := print.printConsumed(ctx, data)
 		if printed < len(data) {
 			records = data[:printed]
 		}

@@ -1,7 +1,6 @@
 package consume
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"io"
@@ -11,12 +10,11 @@ import (
 	"slices"
 	"sync/atomic"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 const (
-	outputBytes = 256 << 10
+	outputBytes, outputRecords = 256 << 10, 16 << 10
+	neverBlocks                = math.MaxInt32
 	// blockedWriteLimit is the time after a signal for which a write may block.
 	blockedWriteLimit = time.Second
 )
@@ -24,59 +22,41 @@ const (
 // ErrCutLine means that a signal has ended a blocked write of a line that is too long for one write to a pipe.
 var ErrCutLine = errors.New("the last line may be incomplete, because nothing read the output after the signal")
 
-// fallibleFormat appends the line of a record, or nothing to leave the record out. After an error it has appended nothing.
-type fallibleFormat func(context.Context, *bytes.Buffer, *kgo.Record) error
-
-// Output prints records, and ends between two of them after a signal. It cannot be used after an error.
+// Output prints lines, and ends between two of them after a signal. It cannot be used after an error.
 type Output struct {
 	out        io.Writer
-	format     fallibleFormat
 	pieceBytes int // a write of at most this size is not interrupted
-	buffer     bytes.Buffer
+	buffer     []byte
 	ends       []int // of the records in the buffer
-	lines      int64 // that were formatted
-	maxLines   int64 // 0 or less = no limit
 }
 
-func (o *Output) isFull() bool { return o.maxLines > 0 && o.lines >= o.maxLines }
-
-// NewOutput returns an output that prints what format appends for each record.
-func NewOutput(out io.Writer, format func(*bytes.Buffer, *kgo.Record)) *Output {
+// NewOutput returns an output that writes as much at once as it can.
+func NewOutput(out io.Writer) *Output {
 	o := &Output{out: out, pieceBytes: 512} // PIPE_BUF: a pipe takes such a write whole, or blocks
-	o.format = func(_ context.Context, line *bytes.Buffer, r *kgo.Record) error {
-		format(line, r)
-		return nil
-	}
 	if runtime.GOOS == "linux" {
 		o.pieceBytes = 4096
 	}
 	if file, ok := out.(*os.File); ok {
-		if info, err := file.Stat(); err == nil && info.Mode().IsRegular() {
-			o.pieceBytes = math.MaxInt32
+		info, err := file.Stat()
+		if err == nil && (info.Mode().IsRegular() || info.Mode()&os.ModeCharDevice != 0 && !isTerminal(out)) {
+			o.pieceBytes = neverBlocks
 		}
 	}
 	return o
 }
 
-// Print returns the number of records that it has printed whole or left out. It stops when the output is full. After a
-// signal the error is that of ctx, or ErrCutLine.
-func (o *Output) Print(ctx context.Context, records []*kgo.Record) (printed int, _ error) {
-	var formatErr error
-	for printed < len(records) && formatErr == nil && !o.isFull() {
-		o.buffer.Reset()
-		o.ends = o.ends[:0]
-		for _, r := range records[printed:] {
-			start := o.buffer.Len()
-			if formatErr = o.format(ctx, &o.buffer, r); formatErr != nil {
+// Print calls `next` for each record, until it fails. `next` appends the record's line, or nothing to leave the record out, and
+// returns io.EOF after the last one. Print returns the number of records that it has printed whole or left out. After a signal
+// the error is that of ctx, or ErrCutLine.
+func (o *Output) Print(ctx context.Context, next func(lines []byte) ([]byte, error)) (printed int, _ error) {
+	var nextErr error
+	for nextErr == nil {
+		o.buffer, o.ends = o.buffer[:0], o.ends[:0]
+		for len(o.buffer) < outputBytes && len(o.ends) < outputRecords {
+			if o.buffer, nextErr = next(o.buffer); nextErr != nil {
 				break
 			}
-			if o.buffer.Len() > start {
-				o.lines++
-			}
-			o.ends = append(o.ends, o.buffer.Len())
-			if o.buffer.Len() >= outputBytes || o.isFull() {
-				break
-			}
+			o.ends = append(o.ends, len(o.buffer))
 		}
 		written, err := o.flush(ctx)
 		if err != nil && !errors.Is(err, ctx.Err()) {
@@ -91,7 +71,10 @@ func (o *Output) Print(ctx context.Context, records []*kgo.Record) (printed int,
 		}
 		return printed, ctx.Err()
 	}
-	return printed, formatErr
+	if nextErr == io.EOF {
+		return printed, nil
+	}
+	return printed, nextErr
 }
 
 func (o *Output) startOf(record int) int {
@@ -109,6 +92,10 @@ func (e blockedError) Unwrap() error { return e.error }
 // flush returns the number of bytes written. It writes on a goroutine, because a pipe that nobody reads blocks indefinitely.
 func (o *Output) flush(ctx context.Context) (int, error) {
 	var written atomic.Int64
+	if len(o.buffer) == 0 || o.pieceBytes == neverBlocks {
+		err := o.writePieces(ctx, &written)
+		return int(written.Load()), err
+	}
 	done := make(chan error, 1)
 	go func() { done <- o.writePieces(ctx, &written) }()
 	select {
@@ -139,7 +126,7 @@ func (o *Output) writePieces(ctx context.Context, written *atomic.Int64) error {
 			next++
 		}
 		for end := o.ends[next-1]; start < end; {
-			n, err := o.out.Write(o.buffer.Bytes()[start : start+min(end-start, o.pieceBytes)])
+			n, err := o.out.Write(o.buffer[start : start+min(end-start, o.pieceBytes)])
 			if err != nil {
 				return err
 			}

@@ -36,7 +36,7 @@ func TestOutputEndsBetweenRecordsAfterASignal(t *testing.T) {
 				}
 				return got.Write(b)
 			})
-			printed, err := new(flags).newOutput(pipe).Print(ctx, slices.Repeat([]*kgo.Record{{Value: []byte(line[:c.lineBytes-1])}}, 200))
+			printed, err := new(flags).newPrinter(pipe).printConsumed(ctx, slices.Repeat([]*kgo.Record{{Value: []byte(line[:c.lineBytes-1])}}, 200))
 			if !errors.Is(err, c.want) || printed != got.Len()/c.lineBytes || (got.Len()%c.lineBytes != 0) != errors.Is(err, ErrCutLine) {
 				t.Errorf("%+v: %d records in %d bytes, %v", c, printed, got.Len(), err)
 			}

@@ -1,63 +1,71 @@
 package consume
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"io"
 	"os"
-	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gregorbroker/gregor/tools/admin/record"
+	"github.com/gregorbroker/gregor/tools/admin/schema"
 	"github.com/gregorbroker/gregor/tools/cli/command"
 	"github.com/gregorbroker/gregor/tools/human"
 )
 
-// newOutput returns an output with one line per record. Pipes and files get the exact bytes of keys and values.
-func (f *flags) newOutput(out io.Writer) *Output {
-	o := f.plainOutput(out)
+// lineFormat appends the line of a record.
+type lineFormat func(line []byte, r *record.Record) []byte
+
+// selection reports whether a record is printed. It may decode the record.
+type selection func(context.Context, *record.Record) (bool, error)
+
+// printer prints the records that all its selections accept.
+type printer struct {
+	out        *Output
+	selections []selection
+	format     lineFormat
+	// isDecided says that kgo returns only records whose transactions need no mark.
+	isDecided bool
+
+	lines, maxLines int64 // 0 or less = no limit
+	uncommitted     int   // lines
+	reader          record.Reader
+}
+
+func (f *flags) newPrinter(out io.Writer) *printer {
+	p := &printer{out: NewOutput(out), format: f.lineFormat(isTerminal(out)), isDecided: f.committed}
+	if f.key != nil {
+		p.selections = append(p.selections, f.hasKey)
+	}
 	if f.decoding != nil {
-		o.format = f.decodingFormat(o.format)
-	} else if f.filter != nil {
-		o.format = f.filteringFormat(o.format)
+		p.selections = append(p.selections, f.decodeRecord)
 	}
-	return o
+	if f.filter != nil {
+		p.selections = append(p.selections, f.filterSelection())
+	}
+	return p
 }
 
-// filteringFormat returns a format that filters the records as they are stored.
-func (f *flags) filteringFormat(plain fallibleFormat) fallibleFormat {
-	s := selector{filter: f.filter}
-	mayNeedDecode := f.queryAs == "json" && f.queryIn != "headers" // until a record matches, or the user is told
-	return func(ctx context.Context, line *bytes.Buffer, r *kgo.Record) error {
-		if selected, err := s.selects(ctx, r.Key, r.Value, r.Headers); !selected {
-			if mayNeedDecode && f.searchesEncoded(r) {
-				mayNeedDecode = false
-				command.Notice("the record at offset %d of %s/%d has a schema id: add --decode to search such records as JSON", r.Offset, r.Topic, r.Partition)
-			}
-			return err
+// lineFormat gives pipes and files the exact bytes of keys and values.
+func (f *flags) lineFormat(isTerminal bool) lineFormat {
+	switch {
+	case f.JSON():
+		return record.AppendJSON
+	case f.template != nil:
+		return f.template.lineFormat(isTerminal)
+	}
+	appendText := func(line, text []byte) []byte {
+		if isTerminal {
+			return append(line, human.Text(string(text))...)
 		}
-		mayNeedDecode = false
-		return plain(ctx, line, r)
+		return append(line, text...)
 	}
-}
-
-func (f *flags) plainOutput(out io.Writer) *Output {
-	if f.JSON() {
-		return NewOutput(out, FormatJSON)
-	}
-	text := func(line *bytes.Buffer, b []byte) { line.Write(b) }
-	if isTerminal(out) {
-		text = func(line *bytes.Buffer, b []byte) { line.WriteString(human.Text(string(b))) }
-	}
-	return NewOutput(out, func(line *bytes.Buffer, r *kgo.Record) {
+	return func(line []byte, r *record.Record) []byte {
 		if f.keySeparator != "" {
-			text(line, r.Key)
-			line.WriteString(f.keySeparator)
+			line = append(appendText(line, r.Readable(schema.Key)), f.keySeparator...)
 		}
-		text(line, r.Value)
-		line.WriteByte('\n')
-	})
+		return append(appendText(line, r.Readable(schema.Value)), '\n')
+	}
 }
 
 func isTerminal(out io.Writer) bool {
@@ -65,49 +73,57 @@ func isTerminal(out io.Writer) bool {
 	return ok && command.IsTerminal(file)
 }
 
-// Record is a record in JSON. Its JSON names must not change, because scripts use them.
-type Record struct {
-	Topic     string   `json:"topic"`
-	Partition int32    `json:"partition"`
-	Offset    int64    `json:"offset"`
-	Timestamp int64    `json:"timestamp"` // ms since 1970
-	Key       content  `json:"key"`
-	Value     content  `json:"value"`
-	Headers   []header `json:"headers,omitempty"`
+func (p *printer) isFull() bool { return p.maxLines > 0 && p.lines >= p.maxLines }
+
+// print returns the number of records that it has printed whole or left out. next moves p.reader.Record to the next one.
+func (p *printer) print(ctx context.Context, next func() bool) (int, error) {
+	r := &p.reader.Record
+	return p.out.Print(ctx, func(lines []byte) ([]byte, error) {
+		if p.isFull() || !next() {
+			return lines, io.EOF
+		}
+		for _, selects := range p.selections {
+			if isSelected, err := selects(ctx, r); !isSelected {
+				return lines, err
+			}
+		}
+		p.lines++
+		if r.Transaction != "" {
+			p.uncommitted++
+		}
+		return p.format(lines, r), nil
+	})
 }
 
-type header struct {
-	Key   string  `json:"key"`
-	Value content `json:"value"`
+// printConsumed prints the records of a member of a group.
+func (p *printer) printConsumed(ctx context.Context, records []*kgo.Record) (int, error) {
+	return p.print(ctx, func() bool {
+		if len(records) == 0 {
+			return false
+		}
+		p.reader.SetFromClient(records[0], p.isDecided)
+		records = records[1:]
+		return true
+	})
 }
 
-// content is written to JSON as a string. If it is not valid UTF-8, it is written as {"base64": …}.
-type content []byte
-
-// MarshalJSON implements json.Marshaler.
-func (c content) MarshalJSON() ([]byte, error) {
-	switch {
-	case c == nil:
-		return []byte("null"), nil
-	case utf8.Valid(c):
-		return json.Marshal(string(c))
+// printFetched returns the offset after the records that it has printed whole or left out. `damage` is the error of a batch.
+func (p *printer) printFetched(ctx context.Context, f record.Fetched) (next int64, damage, _ error) {
+	p.reader.Reset(f)
+	printed, err := p.print(ctx, p.reader.Next)
+	if damage = p.reader.Err(); err == nil && damage == nil && !p.isFull() {
+		return f.To, nil, nil
 	}
-	return json.Marshal(map[string][]byte{"base64": c})
-}
-
-// JSONRecord returns the form of a record that is written to JSON.
-func JSONRecord(r *kgo.Record) Record {
-	out := Record{Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, Timestamp: r.Timestamp.UnixMilli(), Key: r.Key, Value: r.Value}
-	for _, h := range r.Headers {
-		out.Headers = append(out.Headers, header{h.Key, h.Value})
+	next = f.From
+	for p.reader.Reset(f); printed > 0 && p.reader.Next(); printed-- {
+		next = int64(p.reader.Offset) + 1
 	}
-	return out
+	return next, damage, err
 }
 
-// FormatJSON appends a record as one line of JSON, which gregor produce --input json reads.
-func FormatJSON(line *bytes.Buffer, r *kgo.Record) {
-	out := JSONRecord(r)
-	encoder := json.NewEncoder(line)
-	encoder.SetEscapeHTML(false)
-	_ = encoder.Encode(&out) // every Record can be encoded
+// noticeUncommitted is for the formats that have no place for a mark.
+func (p *printer) noticeUncommitted() {
+	if p.uncommitted > 0 {
+		command.Notice("%s not committed; -o json marks such records", human.Count(p.uncommitted, "printed record is", "printed records are"))
+	}
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/gregorbroker/gregor/tools/admin"
 	"github.com/gregorbroker/gregor/tools/admin/byleader"
 	"github.com/gregorbroker/gregor/tools/admin/dial"
+	"github.com/gregorbroker/gregor/tools/admin/record"
 	"github.com/gregorbroker/gregor/tools/cli/command"
 )
 
@@ -56,6 +57,8 @@ type cursor struct {
 	nextEpoch     int32       // the leader epoch to whose log next refers, or the committed offset before the start; -1 if it is not known
 	search        *tailSearch // not nil while [next, end) is a window of the search, and is not printed
 	stop          int64       // the offset of --until; -1 while the search is for that offset
+	isHeld        bool        // as in result
+	heldSince     time.Time
 
 	byleader.Attempts
 	told bool // the user knows of the failure
@@ -72,12 +75,17 @@ type reader struct {
 	cl      *kgo.Client
 	topics  []string
 	start   position
-	print   *Output
+	print   *printer
 	offsets *groupOffsets // nil without --group
 	bar     *command.Progress
 	total   int64 // offsets to read, for the bar
 	// located is nil, unless the reader only finds the first offset of each partition for which the group has none.
 	located map[partition]int64
+	// ranges is nil without --latest. The first pass fills it, and the second one repeats it.
+	ranges        map[partition]offsetRange
+	repeatsRanges bool
+	held          []heldPartition // whose end is an open transaction
+	toldOfHeld    bool
 
 	cursors     map[partition]*cursor
 	seen        map[partition]bool // partitions that have or had a cursor
@@ -86,6 +94,8 @@ type reader struct {
 	errs        []error // of partitions that were not read completely
 }
 
+type offsetRange struct{ from, to int64 }
+
 // run prints what it can, and then returns the errors of all partitions.
 func (r *reader) run(ctx context.Context) error {
 	r.cursors, r.seen = map[partition]*cursor{}, map[partition]bool{}
@@ -93,6 +103,9 @@ func (r *reader) run(ctx context.Context) error {
 	err := r.findPartitions(ctx)
 	if err == nil {
 		err = byleader.Run(ctx, r, byleader.Unlimited)
+	}
+	if err == nil {
+		noticeHeld(r.held)
 	}
 	switch {
 	case errors.Is(err, ErrCutLine):
@@ -128,7 +141,11 @@ func (r *reader) Request(broker int32, cursors []*cursor) byleader.Request[*curs
 		cursors = slices.DeleteFunc(cursors, func(c *cursor) bool { return c.listed })
 	}
 	leader := logread.Reader{Send: admin.FetchSender(r.cl.Broker(int(broker))), Committed: r.committed, MaxBytes: fetchBytes, Wait: fetchWait}
-	req := request{Reader: leader, stop: r.stop}
+	if !r.committed && cursors[0].listed {
+		leader.Committed = !slices.ContainsFunc(cursors, func(c *cursor) bool { return c.isHeld })
+		cursors = slices.DeleteFunc(cursors, func(c *cursor) bool { return c.isHeld == leader.Committed })
+	}
+	req := request{Reader: leader, stop: r.stop, keepsAborted: !r.committed}
 	req.endIsOptional = r.LacksQuorum() && r.offsets == nil && r.stop.kind == atEnd
 	for _, c := range cursors {
 		req.cursors = append(req.cursors, *c)
@@ -168,13 +185,14 @@ func (r *reader) take(ctx context.Context, results []result, sentAt time.Time, a
 func (r *reader) advance(res *result, sentAt time.Time) {
 	c := r.cursors[res.partition]
 	if c == nil {
-		res.records, res.next = nil, -1
+		res.records, res.next = record.Fetched{}, -1
 		return
 	}
 	if res.err == nil && !c.listed {
 		res.err = r.place(c, res.offsets)
 		res.next = c.next
 	}
+	r.setHeld(c, res)
 	if res.err == nil && c.search != nil {
 		if res.err = r.searchTail(c, res); res.err == nil && c.search != nil {
 			return
@@ -182,7 +200,7 @@ func (r *reader) advance(res *result, sentAt time.Time) {
 	}
 	if res.err != nil {
 		c.listed = c.listed && !errors.Is(res.err, kerr.OffsetOutOfRange)
-		res.records, res.next = nil, -1
+		res.records, res.next = record.Fetched{}, -1
 		r.fail(c, sentAt, res.err)
 		return
 	}
@@ -193,9 +211,7 @@ func (r *reader) advance(res *result, sentAt time.Time) {
 		return
 	}
 	res.next = min(res.next, c.end)
-	if after := slices.IndexFunc(res.records, func(record *kgo.Record) bool { return record.Offset >= c.end }); after >= 0 {
-		res.records = res.records[:after]
-	}
+	res.records.To = min(res.records.To, c.end)
 	r.bar.Add(res.next - c.next)
 	c.Succeed()
 	c.next, c.told = res.next, false
@@ -206,12 +222,16 @@ func (r *reader) advance(res *result, sentAt time.Time) {
 
 // searchTail counts the records of a result, and removes them. When the cursor is at its first offset, c.search is nil.
 func (r *reader) searchTail(c *cursor, res *result) (err error) {
-	for _, record := range res.records {
-		c.search.add(record.Offset)
+	var records record.Reader
+	for records.Reset(res.records); records.Next(); {
+		c.search.add(int64(records.Offset))
+	}
+	if err := records.Err(); err != nil {
+		return err
 	}
 	c.Succeed()
 	c.next, c.told = res.next, false
-	res.records, res.next = nil, -1
+	res.records, res.next = record.Fetched{}, -1
 	if c.next < c.end {
 		return nil
 	}
@@ -236,12 +256,21 @@ func (c *cursor) readWindow(s *tailSearch) {
 
 // placeStop finds the offset of --until and calls placeFirst, or sets a cursor to the first window of the search for that offset.
 func (r *reader) placeStop(c *cursor, log logOffsets) error {
+	if r.repeatsRanges {
+		c.stop = min(r.ranges[c.partition].to, log.end)
+		r.begin(c, max(r.ranges[c.partition].from, log.start))
+		return nil
+	}
 	if r.stop.needsSearch(log) {
 		c.stop = -1
 		c.readWindow(newTailSearch(log, r.stop.n))
 		return nil
 	}
 	c.stop = r.stop.within(log, log.atStopTime)
+	isCut := c.stop == log.end && log.end < log.highWatermark && (r.stop.kind != atOffset || r.stop.n > log.end)
+	if isCut && !r.follow && r.located == nil {
+		r.held = append(r.held, heldPartition{c.partition, log.end})
+	}
 	return r.placeFirst(c, log)
 }
 
@@ -264,6 +293,9 @@ func (r *reader) placeFirst(c *cursor, log logOffsets) (err error) {
 
 func (r *reader) begin(c *cursor, offset int64) {
 	c.next, c.end, c.search, c.started, c.listed = offset, max(c.stop, offset), nil, true, true
+	if r.ranges != nil {
+		r.ranges[c.partition] = offsetRange{c.next, c.end}
+	}
 	if r.follow {
 		c.end = noEnd
 	} else if c.end != unknownEnd {
@@ -304,18 +336,22 @@ func (r *reader) place(c *cursor, log logOffsets) error {
 
 // printRecords marks the offsets of the records that it has printed whole, or that the filter has left out.
 func (r *reader) printRecords(ctx context.Context, res *result) error {
-	if r.located != nil { // it has no output
+	if r.located != nil || res.next < 0 {
 		return nil
 	}
-	printed, err := r.print.Print(ctx, res.records)
+	next, damage, err := r.print.printFetched(ctx, res.records)
 	if err == nil && r.print.isFull() {
 		err = errEnough
 	}
+	if damage != nil {
+		r.errs = append(r.errs, fmt.Errorf("%v was not read from offset %d on: %w", res.partition, next, damage))
+		delete(r.cursors, res.partition)
+	}
 	switch {
-	case err == nil && res.next >= 0:
+	case err == nil && damage == nil:
 		r.offsets.mark(res.partition, res.next, res.epoch)
-	case printed > 0:
-		r.offsets.mark(res.partition, res.records[printed-1].Offset+1, res.epoch)
+	case next > res.records.From:
+		r.offsets.mark(res.partition, next, res.epoch)
 	}
 	return err
 }

@@ -8,10 +8,9 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor/protocol/logread"
-	"github.com/gregorbroker/gregor/tools/admin"
+	"github.com/gregorbroker/gregor/tools/admin/record"
 )
 
 const (
@@ -24,7 +23,9 @@ const (
 type request struct {
 	logread.Reader
 	cursors []cursor // either all are listed, or none
-	stop    position // of --until
+	// keepsAborted is set with --committed=false. Only a fetch of committed records shows which are aborted.
+	keepsAborted bool
+	stop         position // of --until
 	// endIsOptional lets a partition be read from its start although its leader does not know the end.
 	endIsOptional bool
 }
@@ -34,12 +35,13 @@ type result struct {
 	epoch   int32 // of the leader that was asked
 	err     error
 	offsets logOffsets
-	records []*kgo.Record
+	records record.Fetched
+	isHeld  bool  // the records from next on follow the start of an open transaction
 	next    int64 // the offset after the fetched batches, which may be empty, aborted or markers
 }
 
 // logOffsets are the offsets of a log. atTime and atStopTime are -1 if no record is as late as the time of --from, or --until.
-// highWatermark is listed only if --from is an offset and an open transaction may begin before it, at `end`.
+// highWatermark is listed only for committed records. It is after `end` only if an open transaction begins there.
 // epochEnd is where the cursor's nextEpoch ends, or -1 if that is the present epoch or is not known.
 type logOffsets struct{ start, end, atTime, atStopTime, highWatermark, epochEnd int64 }
 
@@ -72,6 +74,10 @@ func (q request) list(ctx context.Context, positions []logread.Position, results
 	if q.stop.kind == atTime {
 		timestamps = append(timestamps, q.stop.n)
 	}
+	var watermarks []logread.Listed
+	if q.Committed { // before the ends, so that a record that arrives in between does not look held back
+		watermarks = logread.Reader{Send: q.Send}.List(ctx, positions, logread.End)
+	}
 	for i, l := range q.List(ctx, positions, timestamps...) {
 		results[i].offsets = logOffsets{start: l.Offsets[0], end: l.Offsets[1], atTime: l.Offsets[fromIndex], atStopTime: l.Offsets[len(timestamps)-1]}
 		results[i].err = l.Err
@@ -79,11 +85,8 @@ func (q request) list(ctx context.Context, positions []logread.Position, results
 		if c := q.cursors[i]; lacksOnlyEnd && q.endIsOptional && c.from.kind == atStart && !c.started {
 			results[i].offsets.end, results[i].err = unknownEnd, nil
 		}
-	}
-	if q.Committed && slices.ContainsFunc(q.cursors, func(c cursor) bool { return c.from.kind == atOffset }) {
-		q.Committed = false
-		for i, l := range q.List(ctx, positions, logread.End) {
-			results[i].offsets.highWatermark, results[i].err = l.Offsets[0], cmp.Or(results[i].err, l.Err)
+		if q.Committed && results[i].offsets.end != unknownEnd {
+			results[i].offsets.highWatermark, results[i].err = watermarks[i].Offsets[0], cmp.Or(results[i].err, watermarks[i].Err)
 		}
 	}
 }
@@ -104,8 +107,11 @@ func (q request) fetch(ctx context.Context, positions []logread.Position, result
 	moved := throttle > 0
 	for i, a := range answers {
 		if res := &results[i]; a.Err != logread.ErrThrottled {
-			res.records, res.next, res.err = admin.Records(&a)
-			moved = moved || res.next > a.From.Offset
+			res.records, res.err = record.Take(&a, q.Committed, q.keepsAborted)
+			res.next = res.records.To
+			res.isHeld = res.err == nil && 0 <= a.LastStableOffset && a.LastStableOffset <= res.next && res.next < a.HighWatermark
+			needsOtherFetch := res.isHeld && q.Committed && q.keepsAborted
+			moved = moved || res.next > a.From.Offset || needsOtherFetch
 		}
 	}
 	for i, c := range q.cursors { // if another partition has moved, it may have filled the response

@@ -33,7 +33,7 @@ const (
 type shareReader struct {
 	*flags
 	topics []string
-	print  *Output
+	print  *printer
 	left   int64 // records to print; negative for all
 }
 
@@ -76,7 +76,7 @@ func (s *shareReader) join(ctx context.Context, size int64) error {
 		records, err := s.poll(ctx, cl)
 		printed := 0
 		if err == nil {
-			printed, err = s.print.Print(ctx, records)
+			printed, err = s.print.printConsumed(ctx, records)
 		}
 		s.left -= int64(printed)
 		for _, r := range records[:printed] {

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor/tools/admin"
+	"github.com/gregorbroker/gregor/tools/admin/keyhash"
 	"github.com/gregorbroker/gregor/tools/admin/schema"
 	"github.com/gregorbroker/gregor/tools/cli"
 	"github.com/gregorbroker/gregor/tools/cli/command"
@@ -27,7 +28,7 @@ import (
 type flags struct {
 	cli.Options
 	file, keySeparator, null, acks, compression, input string
-	partitioner                                        string
+	partitioner, keyField, delimiter                   string
 	headers                                            []string
 	partition                                          int32
 	timeout                                            time.Duration
@@ -45,19 +46,28 @@ The text may have a byte order mark, and needs one if it is UTF-16.
 It names each line that it cannot write, writes the others, and then exits with status 1.
 A record may be as large as the topic allows, unless the client's properties have max.request.size.
 A line above 8 MiB is skipped as soon as it is too long for that.
-A key, and so its tombstone, must go to the partition that the topic's other producers choose:
-use --partitioner crc32 if they are built on librdkafka, as kcat and confluent-kafka are.
 
-With --key-separator, --schema or --input json it skips blank lines. Otherwise a blank line
-is an empty record.
+On a compacted topic, a key goes where the topic has its keys. The command reads a sample for that,
+or the whole topic if it has a tombstone to write or finds no partitioner that fits. A tombstone goes
+to each partition that has its key, and the result counts those that erase nothing. This needs READ
+and at most 20 million keys, or else --partitioner. Other topics use murmur2 by default.
+
+With --key-separator, --key-field, --schema or --input json it skips blank lines. Otherwise a
+blank line is an empty record.
 --input json reads what 'gregor consume -o json' prints, and keeps keys, values, headers and
-timestamps, also binary ones and nulls.`,
+timestamps, also binary ones and nulls. A key or a value may also be any other JSON, and the
+headers one object.
+--input csv writes each row as a JSON object, whose fields the first row names. It finds the
+delimiter among comma, semicolon, tab and |, and skips empty rows. Each cell becomes a string,
+unless --schema gives its field another type.
+--key-field takes the key from a column, or from a field or a JSON path of the value. It replaces
+the key of --input json.`,
 		Example: `  echo hello | gregor produce greetings -b broker:9092
   gregor produce users --file users.tsv --key-separator $'\t' --compression zstd
   echo hello | gregor produce greetings --partition 2 --header source=test
-  echo ann:NULL | gregor produce users --key-separator : --null NULL --partitioner crc32
-  echo '{"id":7}' | gregor produce orders --schema orders-value
-  gregor consume orders -o json | gregor produce copy --input json --keep-partitions`,
+  gregor produce users --file users.csv --input csv --key-field id
+  echo ann:NULL | gregor produce users --key-separator : --null NULL
+  echo '{"id":7}' | gregor produce orders --schema orders-value --key-field id`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 {
 				return human.Usage("name one topic: gregor produce TOPIC")
@@ -72,10 +82,12 @@ timestamps, also binary ones and nulls.`,
 	fl.StringVarP(&f.file, "file", "f", "", "read this `file` instead of the standard input")
 	fl.StringVarP(&f.keySeparator, "key-separator", "k", "", "`text` between key and value (default: the records have no key)")
 	fl.StringVar(&f.null, "null", "", "`text` that stands for a null value (tombstone), which deletes the key in a compacted topic")
-	fl.StringVar(&f.input, "input", "text", "`format` of the lines: text, or json as consume prints it")
+	fl.StringVar(&f.input, "input", "text", "`format` of the lines: text, csv, or json as consume prints it")
+	fl.StringVar(&f.keyField, "key-field", "", "take the key from the column or JSON field with this `name`")
+	fl.StringVar(&f.delimiter, "delimiter", "", "`character` between the cells of --input csv (default: found in the first rows)")
 	fl.StringArrayVarP(&f.headers, "header", "H", nil, "`key=value`: a header for each record; may be given several times")
 	fl.Int32Var(&f.partition, "partition", 0, "write all records to the partition with this `number` (default: chosen by the key)")
-	fl.StringVar(&f.partitioner, "partitioner", "murmur2", "`hash` that chooses the partition of a key: "+partitionerHelp)
+	fl.StringVar(&f.partitioner, "partitioner", "", "`hash` that chooses the partition of a key: "+keyhash.Help)
 	fl.BoolVar(&f.keepPartitions, "keep-partitions", false, "with --input json: write each record to the partition that its line names")
 	fl.StringVar(&f.acks, "acks", "all", "required acknowledgements: all, 1 (the leader) or 0")
 	fl.StringVar(&f.compression, "compression", "none", "none, gzip, snappy, lz4 or zstd")
@@ -92,21 +104,28 @@ const deliveryTimeout = 2 * time.Minute
 // Options returns the client's options for acks and a compression codec.
 func Options(acks, codec string) ([]kgo.Opt, error) {
 	out := []kgo.Opt{kgo.RecordDeliveryTimeout(deliveryTimeout), kgo.AllowIdempotentProduceCancellation()} // no caller sends a cancelled record again
-	switch acks {
-	case "all", "-1":
-	case "1":
-		out = append(out, kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite())
-	case "0":
-		out = append(out, kgo.RequiredAcks(kgo.NoAck()), kgo.DisableIdempotentWrite())
-	default:
-		return nil, human.Usage("acks %q: write all, 1 or 0", acks)
+	acksOnly, err := acksOptions(acks)
+	if err != nil {
+		return nil, err
 	}
 	codecs := map[string]kgo.CompressionCodec{"none": kgo.NoCompression(), "gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(), "lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression()}
 	c, ok := codecs[codec]
 	if !ok {
 		return nil, human.Usage("compression %q: write none, gzip, snappy, lz4 or zstd", codec)
 	}
-	return append(out, kgo.ProducerBatchCompression(c)), nil
+	return append(append(out, acksOnly...), kgo.ProducerBatchCompression(c)), nil
+}
+
+func acksOptions(acks string) ([]kgo.Opt, error) {
+	switch acks {
+	case "all", "-1":
+		return nil, nil
+	case "1":
+		return []kgo.Opt{kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite()}, nil
+	case "0":
+		return []kgo.Opt{kgo.RequiredAcks(kgo.NoAck()), kgo.DisableIdempotentWrite()}, nil
+	}
+	return nil, human.Usage("acks %q: write all, 1 or 0", acks)
 }
 
 func (f *flags) run(cmd *cobra.Command, topic string) error {
@@ -119,6 +138,10 @@ func (f *flags) run(cmd *cobra.Command, topic string) error {
 		return err
 	}
 	if err := f.loadSchemas(cmd); err != nil {
+		return err
+	}
+	input, err := p.newInput()
+	if err != nil {
 		return err
 	}
 	w, options, err := NewWriter(settings)
@@ -143,25 +166,39 @@ func (f *flags) run(cmd *cobra.Command, topic string) error {
 		return f.Error(WithMissingACL(err, topic))
 	}
 	cli.WarnOfInternalTopics(cmd, topic)
-	input := withProgress(in)
-	outcome := w.Run(cmd.Context(), cl, Input{Reader: input, Parse: p.parse, isJSON: f.input == "json" || f.value.encoder != nil})
-	input.bar.End()
-	written := outcome.Written
+	p.placement = &placement{ctx: cmd.Context(), cl: cl, topic: topic, partitions: p.partitions, chosen: settings.partitioner}
+	p.placement.notice = func(format string, args ...any) { command.Warn(cmd, fmt.Sprintf(format, args...)) }
+	progress := withProgress(in)
+	input.Reader = progress
+	outcome := w.Run(cmd.Context(), cl, input)
+	progress.bar.End()
 	if err = outcome.asError(topic); err != nil {
 		err = f.Error(err)
 	}
+	return errors.Join(err, f.printResult(cmd, result{settings.dryRun, outcome.Written, topic, p.placement.unmatched}))
+}
+
+// result is what the command prints. Its JSON names must not change, because scripts use them.
+type result struct {
+	DryRun  bool   `json:"dryRun,omitempty"`
+	Records int    `json:"records"`
+	Topic   string `json:"topic"`
+	// Unmatched is the number of tombstones for keys that had no value.
+	Unmatched int `json:"unmatchedTombstones,omitempty"`
+}
+
+func (f *flags) printResult(cmd *cobra.Command, r result) error {
 	if f.JSON() {
-		result := map[string]any{"topic": topic, "records": written}
-		if settings.dryRun {
-			result["dryRun"] = true
-		}
-		return errors.Join(err, command.JSON(cmd.OutOrStdout(), []map[string]any{result}))
+		return command.JSON(cmd.OutOrStdout(), []result{r})
 	}
-	result := human.Result(settings.dryRun, "written")
-	if f.acks == "0" && !settings.dryRun {
-		result = "sent; with --acks 0 the brokers do not confirm delivery"
+	text := human.Result(r.DryRun, "written")
+	if f.acks == "0" && !r.DryRun {
+		text = "sent; with --acks 0 the brokers do not confirm delivery"
 	}
-	fmt.Fprintf(cmd.OutOrStdout(), "%s: %s %s\n", topic, human.Count(written, "record", "records"), result)
+	if r.Unmatched > 0 {
+		text += fmt.Sprintf("; %s nothing, because the topic has no value with that key", human.Count(r.Unmatched, "tombstone erases", "tombstones erase"))
+	}
+	_, err := fmt.Fprintf(cmd.OutOrStdout(), "%s: %s %s\n", r.Topic, human.Count(r.Records, "record", "records"), text)
 	return err
 }
 
@@ -175,14 +212,16 @@ const (
 
 func (f *flags) settings(cmd *cobra.Command, topic string) (Settings, error) {
 	s := Settings{Topic: topic, Acks: f.acks, Compression: f.compression, Limit: Limit{defaultRequestBytes, "max.request.size"}, Timeout: f.timeout, SignalGrace: 2 * time.Second}
-	hasher, known := hashers[f.partitioner]
-	switch {
-	case !known:
-		return s, human.Usage("--partitioner %q: write %s", f.partitioner, partitionerHelp)
-	case cmd.Flags().Changed("partitioner") && (f.keepPartitions || cmd.Flags().Changed("partition")):
-		return s, human.Usage("--partitioner excludes --partition and --keep-partitions")
+	if cmd.Flags().Changed("partitioner") {
+		var err error
+		if s.partitioner, err = keyhash.Parse(f.partitioner); err != nil {
+			return s, human.Usage("--partitioner: %v", err)
+		}
+		if f.keepPartitions || cmd.Flags().Changed("partition") {
+			return s, human.Usage("--partitioner excludes --partition and --keep-partitions")
+		}
 	}
-	s.hasher, s.dryRun = hasher, command.DryRun(cmd)
+	s.dryRun = command.DryRun(cmd)
 	reported := 0
 	s.Report = func(line int, err error) {
 		if reported++; reported <= maxLineErrors {

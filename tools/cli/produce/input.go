@@ -7,11 +7,9 @@ import (
 	"encoding/binary"
 	"errors"
 	"io"
-	"strings"
 	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor/internal/textfile"
 	"github.com/gregorbroker/gregor/tools/cli/command"
@@ -19,7 +17,8 @@ import (
 
 const (
 	readBytes   = 64 << 10
-	sampleBytes = 4 << 10 // of the input, to recognize UTF-16
+	groupBytes  = 2 * readBytes // is usually enough for the records of one read
+	sampleBytes = 4 << 10       // of the input, to recognize UTF-16
 )
 
 var errUnmarkedUTF16 = errors.New("the text looks like UTF-16 without a byte order mark; save it as UTF-8, or use 'gregor produce --input json' for binary values")
@@ -27,21 +26,46 @@ var errUnmarkedUTF16 = errors.New("the text looks like UTF-16 without a byte ord
 // Input is a text with one record per line.
 type Input struct {
 	Reader io.Reader
-	// Parse returns the record of a line, or nil for a line without one. The partition is -1 if the client chooses it.
-	Parse func(line string) (*kgo.Record, error)
+	Parse  parseFunc
 	// LikeJava reads as Kafka's console producer does: each CR ends a line, a bad line ends the input, and no bytes are refused.
 	LikeJava bool
 
 	isJSON bool
+	table  *rowParser   // replaces Parse for a CSV file
 	limit  func() Limit // of a line; it is called only for lines above freeLineBytes
 }
 
-// line is a line of the input that should become a record.
-type line struct {
-	number int
-	record *kgo.Record // nil if the line is bad
-	size   int         // see recordSize
-	err    error       // why the line is bad
+// grouper collects the lines that are sent to the writer together.
+type grouper struct {
+	groups chan<- []line
+	lines  []line
+	size   int
+}
+
+// add appends the records that parse appends, or else a bad line, and returns the error of parse.
+func (g *grouper) add(number int, parse func([]line) ([]line, error)) error {
+	first := len(g.lines)
+	lines, err := parse(g.lines)
+	if err != nil && !errors.As(err, new(placementError)) {
+		lines = append(lines, line{err: err})
+	}
+	for i := first; i < len(lines); i++ {
+		lines[i].number, lines[i].size = number, recordSize(&lines[i])
+		g.size += lines[i].size
+	}
+	g.lines = lines
+	return err
+}
+
+func (g *grouper) send() {
+	if len(g.lines) == 0 {
+		return
+	}
+	g.groups <- g.lines
+	for range min(g.size/groupBytes, readAhead) { // a long line takes the room of several groups, which bounds the memory
+		g.groups <- nil
+	}
+	g.lines, g.size = make([]line, 0, len(g.lines)+len(g.lines)/8), 0
 }
 
 // read sends the lines in groups, and holds none back while it waits for input. It returns the number of the
@@ -65,51 +89,54 @@ func (i Input) read(ctx context.Context, groups chan<- []line) (next int, _ erro
 		}
 		command.Notice("%v", errUnmarkedUTF16)
 	}
+	if i.table != nil {
+		return i.readTable(in, &grouper{groups: groups})
+	}
 	if i.LikeJava {
 		in = bufio.NewReaderSize(&lineFeedReader{in: in}, readBytes)
 	}
-	var group []line
+	return i.readLines(in, &grouper{groups: groups})
+}
+
+func (i Input) readLines(in *bufio.Reader, groups *grouper) (next int, _ error) {
+	defer groups.send()
+	var memory slab
 	for next = 1; ; {
-		text, err := readLine(in, i.limit)
-		if errors.Is(err, kerr.MessageTooLarge) {
-			groups <- append(group, line{number: next, err: err}) // at once, because the line may have no end
-			if group, next, err = nil, next+1, skipLine(in); err == nil {
+		text, err := readLine(in, &memory, i.limit)
+		if err != nil && errors.Is(err, kerr.MessageTooLarge) {
+			groups.lines = append(groups.lines, line{number: next, err: err})
+			groups.send() // at once, because the line may have no end
+			if next, err = next+1, skipLine(in); err == nil {
 				continue
 			}
 		}
-		if atEnd := errors.Is(err, io.EOF); err != nil && (!atEnd || text == "") {
-			if atEnd {
+		if err != nil && (err != io.EOF || len(text) == 0) {
+			if err == io.EOF {
 				err = nil
 			}
 			return next, err
 		}
 		// In a text with LF, a single CR is a part of a value.
-		splitAtCR := next == 1 && err != nil && !strings.Contains(text, "\x00")
-		text = strings.TrimSuffix(strings.TrimSuffix(text, "\n"), "\r")
+		splitAtCR := next == 1 && err != nil && !bytes.Contains(text, []byte{0})
+		text = bytes.TrimSuffix(bytes.TrimSuffix(text, []byte("\n")), []byte("\r"))
 		for more := true; more; next++ {
 			first := text
 			if more = false; splitAtCR {
-				first, text, more = strings.Cut(text, "\r")
+				first, text, more = bytes.Cut(text, []byte("\r"))
 			}
-			switch r, bad := i.Parse(first); {
-			case bad != nil && i.LikeJava:
-				groups <- group
+			bad := groups.add(next, func(lines []line) ([]line, error) { return i.Parse(lines, first) })
+			if bad != nil && i.LikeJava {
+				groups.lines = groups.lines[:len(groups.lines)-1]
+			}
+			if bad != nil && (i.LikeJava || errors.As(bad, new(placementError))) {
 				return next, bad
-			case bad != nil:
-				group = append(group, line{number: next, err: bad})
-			case r != nil:
-				group = append(group, line{number: next, record: r, size: recordSize(r)})
 			}
-		}
-		if len(text) > readBytes || bytes.IndexByte(buffered(in), '\n') < 0 {
-			groups <- group
-			group = make([]line, 0, len(group))
-		}
-		for range min(len(text)/readBytes, readAhead) { // a long line takes the room of several groups, which bounds the memory
-			groups <- nil
 		}
 		if err != nil { // a terminal would wait for a second Ctrl+D
 			return next, nil
+		}
+		if groups.size >= groupBytes || bytes.IndexByte(buffered(in), '\n') < 0 {
+			groups.send()
 		}
 	}
 }

@@ -35,7 +35,7 @@ func TestLineEndsAndEncodings(t *testing.T) {
 		var got []string
 		for group := range groups {
 			for _, l := range group {
-				got = append(got, string(l.record.Value))
+				got = append(got, string(l.value))
 			}
 		}
 		if !slices.Equal(got, c.want) || errors.Is(err, errUnmarkedUTF16) != (c.want == nil) {
@@ -50,14 +50,14 @@ func TestShortFirstLineIsNotHeldBack(t *testing.T) {
 	p, groups := &parser{flags: &flags{input: "text"}}, make(chan []line, 10)
 	go func() { _, _ = Input{Reader: r, Parse: p.parse}.read(t.Context(), groups) }()
 	fmt.Fprintln(w, "1")
-	if got := string((<-groups)[0].record.Value); got != "1" {
+	if got := string((<-groups)[0].value); got != "1" {
 		t.Errorf("the record is %q", got)
 	}
 }
 
 func TestAnEscapedTabGetsAHint(t *testing.T) {
-	p := &parser{flags: &flags{input: "text", keySeparator: `\t`}}
-	if _, err := p.parse("k\tv"); err == nil || !strings.Contains(err.Error(), `$'\t'`) {
+	p := &parser{flags: &flags{input: "text", keySeparator: `\t`}, separator: []byte(`\t`)}
+	if _, err := p.parse(nil, []byte("k\tv")); err == nil || !strings.Contains(err.Error(), `$'\t'`) {
 		t.Errorf("the error is %v", err)
 	}
 }
@@ -77,7 +77,7 @@ func TestLongLineIsRefusedWhileItIsRead(t *testing.T) {
 		}
 		fmt.Fprint(w, "x\r\nnext\n")
 		w.Close()
-		if got := <-groups; len(got) != 1 || got[0].number != 2 || string(got[0].record.Value) != "next" {
+		if got := <-groups; len(got) != 1 || got[0].number != 2 || string(got[0].value) != "next" {
 			t.Errorf("after the long line: %+v", got)
 		}
 	}

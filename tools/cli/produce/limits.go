@@ -19,10 +19,10 @@ import (
 const batchOverhead, recordOverhead = 61, 21
 
 // recordSize returns an upper bound for the bytes of a record in a batch. Java's producer uses the same.
-func recordSize(r *kgo.Record) int {
+func recordSize(l *line) int {
 	field := func(n int) int { return kbin.VarintLen(int32(n)) + n }
-	size := recordOverhead + field(len(r.Key)) + field(len(r.Value)) + kbin.VarintLen(int32(len(r.Headers)))
-	for _, h := range r.Headers {
+	size := recordOverhead + field(len(l.key)) + field(len(l.value)) + kbin.VarintLen(int32(len(l.headers)))
+	for _, h := range l.headers {
 		size += field(len(h.Key)) + field(len(h.Value))
 	}
 	return size
@@ -46,6 +46,7 @@ func (e TooLargeError) Error() string {
 
 // topicRules are the configurations for which a topic refuses records. The zero value refuses nothing.
 type topicRules struct {
+	isKnown   bool
 	maxBytes  int // of a batch
 	compacted bool
 	schemas   schemaRules
@@ -63,7 +64,7 @@ func describeRules(ctx context.Context, cl *kgo.Client, topic string) (rules top
 		case e.Key == "gregor.mirror.source":
 			rules.source = *e.Value
 		case e.Key == "cleanup.policy":
-			rules.compacted = strings.Contains(*e.Value, "compact")
+			rules.isKnown, rules.compacted = true, strings.Contains(*e.Value, "compact")
 		default:
 			rules.schemas.set(e.Key, *e.Value)
 		}
@@ -72,21 +73,21 @@ func describeRules(ctx context.Context, cl *kgo.Client, topic string) (rules top
 }
 
 // check returns the error with which the topic would certainly refuse a record.
-func (t topicRules) check(r *kgo.Record, compressed bool) error {
+func (t topicRules) check(l *line, compressed bool) error {
 	switch {
-	case t.compacted && r.Key == nil:
+	case t.compacted && l.key == nil:
 		return fmt.Errorf("%w; the topic is compacted, so each record needs a key", kerr.InvalidRecord)
-	case t.maxBytes > 0 && !compressed && batchOverhead+len(r.Key)+len(r.Value) > t.maxBytes:
-		return t.tooLarge(r)
+	case t.maxBytes > 0 && !compressed && batchOverhead+len(l.key)+len(l.value) > t.maxBytes:
+		return t.tooLarge(l)
 	}
-	return t.schemas.check(r)
+	return t.schemas.check(l)
 }
 
 // tooLarge returns MESSAGE_TOO_LARGE with its fix.
-func (t topicRules) tooLarge(r *kgo.Record) error {
+func (t topicRules) tooLarge(l *line) error {
 	limit := "max.message.bytes of the topic"
 	if t.maxBytes > 0 {
 		limit += fmt.Sprintf(", which is %d", t.maxBytes)
 	}
-	return fmt.Errorf("%w; key and value have %d bytes; raise %s", kerr.MessageTooLarge, len(r.Key)+len(r.Value), limit)
+	return fmt.Errorf("%w; key and value have %d bytes; raise %s", kerr.MessageTooLarge, len(l.key)+len(l.value), limit)
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )
@@ -35,21 +34,17 @@ func (w *Writer) lineLimit(ctx context.Context, isJSON bool) Limit {
 	return limit
 }
 
-// readLine is ReadString, but stops with MESSAGE_TOO_LARGE within readBytes after the limit. The line's end is then unread.
-func readLine(in *bufio.Reader, limit func() Limit) (string, error) {
-	var parts []string
-	for size := 0; ; {
+// readLine is ReadBytes, but stops with MESSAGE_TOO_LARGE within readBytes after the limit. The line's end is then unread.
+func readLine(in *bufio.Reader, memory *slab, limit func() Limit) (text []byte, _ error) {
+	for {
 		part, err := in.ReadSlice('\n')
-		if !errors.Is(err, bufio.ErrBufferFull) {
-			if parts == nil {
-				return string(part), err
-			}
-			return strings.Join(append(parts, string(part)), ""), err
+		if size := len(text) + len(part); err == bufio.ErrBufferFull && size > freeLineBytes && size > limit().Bytes {
+			*memory = slab{}
+			return nil, fmt.Errorf("%w; the line has more than %d bytes; end each record with a line feed, or raise %s", kerr.MessageTooLarge, limit().Bytes, limit().Property)
 		}
-		if size += len(part); size > freeLineBytes && size > limit().Bytes {
-			return "", fmt.Errorf("%w; the line has more than %d bytes; end each record with a line feed, or raise %s", kerr.MessageTooLarge, limit().Bytes, limit().Property)
+		if text = memory.extend(text, part); err != bufio.ErrBufferFull {
+			return memory.keep(text), err
 		}
-		parts = append(parts, string(part))
 	}
 }
 

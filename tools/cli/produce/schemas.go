@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/schemas"
 	"github.com/gregorbroker/gregor/tools/admin/schema"
 	"github.com/gregorbroker/gregor/tools/cli"
@@ -50,8 +50,8 @@ func (f *flags) loadSchemas(cmd *cobra.Command) error {
 		return human.Usage("--registry needs --schema or --key-schema")
 	case err != nil || f.key.subject+f.value.subject == "":
 		return err
-	case f.key.subject != "" && f.input == "text" && f.keySeparator == "":
-		return human.Usage("--key-schema needs keys: add --key-separator or --input json")
+	case f.key.subject != "" && f.input != "json" && f.keySeparator+f.keyField == "":
+		return human.Usage("--key-schema needs keys: add --key-field, --key-separator or --input json")
 	}
 	r, err := cli.OpenRegistry(cmd.Context(), &f.Options)
 	if err != nil {
@@ -97,9 +97,10 @@ func (s *partSchema) fromJSON(raw json.RawMessage, from *decodedFrom, problem st
 	return s.encode(raw)
 }
 
-// dropOldID removes the header with a schema id, which readers would prefer to the new id.
-func (s *partSchema) dropOldID(r *kgo.Record) {
-	if s.encoder != nil {
-		r.Headers = slices.DeleteFunc(r.Headers, func(h kgo.RecordHeader) bool { return h.Key == s.part.Header() })
+// withoutOldID removes the header with a schema id, which readers would prefer to the new id.
+func (s *partSchema) withoutOldID(headers []batch.Header) []batch.Header {
+	if s.encoder == nil {
+		return headers
 	}
+	return slices.DeleteFunc(headers, func(h batch.Header) bool { return string(h.Key) == s.part.Header() })
 }

@@ -5,11 +5,11 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/schemas"
+	"github.com/gregorbroker/gregor/tools/admin/record"
 	"github.com/gregorbroker/gregor/tools/admin/schema"
 )
 
@@ -39,13 +39,13 @@ func (s *schemaRules) set(key, value string) {
 }
 
 // eachID calls f for the validated parts of a record. The id is nil if the part has none.
-func (s schemaRules) eachID(r *kgo.Record, f func(schema.Part, *schemas.ID)) {
-	for i, data := range [...][]byte{schema.Key: r.Key, schema.Value: r.Value} {
+func (s schemaRules) eachID(l *line, f func(schema.Part, *schemas.ID)) {
+	for i, data := range [...][]byte{schema.Key: l.key, schema.Value: l.value} {
 		part := schema.Part(i)
 		if !s.validated[part] || data == nil {
 			continue
 		}
-		if id, _, err := schemas.Unframe(data, part.HeaderOf(r)); err == nil {
+		if id, _, err := schemas.Unframe(data, record.SchemaHeader(l.headers, part)); err == nil {
 			f(part, &id)
 		} else {
 			f(part, nil)
@@ -54,8 +54,8 @@ func (s schemaRules) eachID(r *kgo.Record, f func(schema.Part, *schemas.ID)) {
 }
 
 // check returns an error if a validated part has no schema id.
-func (s schemaRules) check(r *kgo.Record) (err error) {
-	s.eachID(r, func(part schema.Part, id *schemas.ID) {
+func (s schemaRules) check(l *line) (err error) {
+	s.eachID(l, func(part schema.Part, id *schemas.ID) {
 		if id == nil && err == nil {
 			err = fmt.Errorf("%w; the topic validates schemas, but the %v has no schema id: name its subject with --%s", kerr.InvalidRecord, part, schemaFlags[part])
 		}
@@ -64,14 +64,14 @@ func (s schemaRules) check(r *kgo.Record) (err error) {
 }
 
 // explain adds the topic's conditions to a broker's INVALID_RECORD for a record that has passed check.
-func (s schemaRules) explain(r *kgo.Record, err error) error {
-	s.eachID(r, func(part schema.Part, id *schemas.ID) {
-		subject := fmt.Sprintf("the subject %s-%v", r.Topic, part)
+func (s schemaRules) explain(topic string, l *line, err error) error {
+	s.eachID(l, func(part schema.Part, id *schemas.ID) {
+		subject := fmt.Sprintf("the subject %s-%v", topic, part)
 		switch s.strategy[part] {
 		case configs.RecordNameStrategy:
 			subject = "the subject with the name of its record type"
 		case configs.TopicRecordNameStrategy:
-			subject = fmt.Sprintf("the subject %s-TYPE, with the name of its record type", r.Topic)
+			subject = fmt.Sprintf("the subject %s-TYPE, with the name of its record type", topic)
 		}
 		if err = fmt.Errorf("%w; the %v has the schema id %v, which must be a live version of %s", err, part, id, subject); s.payloads {
 			err = fmt.Errorf("%w, and the %v must match that schema", err, part)

@@ -13,11 +13,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/tools/admin"
+	"github.com/gregorbroker/gregor/tools/admin/keyhash"
 )
 
 const (
-	// maxRoundBytes keeps a batch below the default of max.message.bytes, and a round below kgo's limit of buffered records.
+	// maxRoundBytes keeps a batch below the default of max.message.bytes.
 	maxRoundBytes = 1_000_000
 	// readAhead is the number of groups of lines that are read while a round is sent.
 	readAhead = maxRoundBytes/readBytes + 1
@@ -31,12 +33,13 @@ type Settings struct {
 	Linger                   time.Duration // for which a record waits for others
 	Timeout                  time.Duration // for an acknowledgement
 	SignalGrace              time.Duration // in which the lines that were read may still be written after a signal
+	CreatesTopic             bool          // the brokers may create a missing topic
 	Sync                     bool          // send each record alone, and stop at the first error
 	// Report is called at once for each line that is bad or refused, because the input may have no end.
 	Report func(line int, err error)
 
-	hasher kgo.PartitionerHasher
-	dryRun bool // the lines are only checked
+	partitioner keyhash.Partitioner
+	dryRun      bool // the lines are only checked
 }
 
 // Outcome says what has become of the lines.
@@ -57,15 +60,19 @@ type Writer struct {
 	rules      *topicRules // nil until they are needed
 	roundBytes int         // shrinks while brokers refuse batches
 	tried      int         // number of the last line that was tried
+	gathered   []line      // its memory is reused
 	outcome    Outcome
 }
 
 // NewWriter returns a writer, and the options for its client.
 func NewWriter(s Settings) (*Writer, []kgo.Opt, error) {
 	s.BatchBytes = min(cmp.Or(s.BatchBytes, maxRoundBytes), maxRoundBytes, s.Limit.Bytes)
-	w := &Writer{Settings: s, sender: sender{topic: s.Topic, timeout: s.Timeout}, roundBytes: s.BatchBytes}
-	options, err := Options(s.Acks, s.Compression)
-	return w, append(options, w.sender.options(s.hasher)...), err
+	codec, _ := batch.ParseCodec(s.Compression) // Options checks the name
+	w := &Writer{Settings: s, roundBytes: s.BatchBytes, sender: sender{
+		topic: s.Topic, timeout: s.Timeout, acks: s.Acks, codec: codec, partitioner: s.partitioner, createsTopic: s.CreatesTopic,
+	}}
+	_, err := Options(s.Acks, s.Compression)
+	return w, w.sender.options(), err
 }
 
 // Run writes the lines of the input, in order within each partition.
@@ -100,13 +107,16 @@ func (w *Writer) Run(ctx context.Context, cl *kgo.Client, input Input) Outcome {
 	if readErr != nil {
 		w.outcome.Stopped, w.outcome.Next = cmp.Or(w.outcome.Stopped, readErr), cmp.Or(w.outcome.Next, unread)
 	}
-	slices.Sort(w.outcome.Failed)
+	w.outcome.Failed = slices.Compact(slices.Sorted(slices.Values(w.outcome.Failed))) // a tombstone may go to several partitions
+	w.outcome.Unanswered = slices.Compact(w.outcome.Unanswered)
 	return w.outcome
 }
 
 // gather adds the groups that have been read, or are read within w.Linger, until they fill a round.
 func (w *Writer) gather(lines []line, groups <-chan []line) []line {
 	linger := time.After(w.Linger)
+	clear(w.gathered)
+	lines = append(w.gathered[:0], lines...)
 	for size := sizeOf(lines); size < w.BatchBytes && !w.Sync; {
 		more, open := []line(nil), false
 		if len(groups) > 0 {
@@ -122,12 +132,13 @@ func (w *Writer) gather(lines []line, groups <-chan []line) []line {
 		}
 		lines, size = append(lines, more...), size+sizeOf(more)
 	}
+	w.gathered = lines
 	return lines
 }
 
 func sizeOf(lines []line) (size int) {
-	for _, l := range lines {
-		size += max(l.size, recordOverhead) // bad lines need memory too
+	for i := range lines {
+		size += max(lines[i].size, recordOverhead) // bad lines need memory too
 	}
 	return size
 }
@@ -168,29 +179,32 @@ func (w *Writer) takeRound(lines []line) (round, rest []line) {
 		limit = min(limit, w.rules.maxBytes)
 	}
 	round = lines[:0]
-	for i, l := range lines {
+	for i := range lines {
+		l := &lines[i]
 		if len(round) > 0 && size+l.size > limit || i > 0 && w.Sync {
 			return round, lines[i:]
 		}
 		w.tried = max(w.tried, l.number)
 		if err := w.check(l); err != nil {
 			w.fail(l, err)
+		} else if size += l.size; len(round) == i {
+			round = round[:i+1]
 		} else {
-			round, size = append(round, l), size+l.size
+			round = append(round, *l)
 		}
 	}
 	return round, nil
 }
 
 // check returns why a line cannot be written, if that is known without sending it.
-func (w *Writer) check(l line) error {
+func (w *Writer) check(l *line) error {
 	switch {
 	case l.err != nil:
 		return l.err
 	case batchOverhead+l.size > w.Limit.Bytes:
 		return TooLargeError{w.Limit, batchOverhead + l.size}
 	case w.rules != nil:
-		return w.rules.check(l.record, w.Compression != "none")
+		return w.rules.check(l, w.Compression != "none")
 	}
 	return nil
 }
@@ -209,23 +223,27 @@ func (w *Writer) sendRound(ctx context.Context, round []line) (refused []line, s
 	} else {
 		w.roundBytes = min(2*max(w.roundBytes, batchOverhead+sizeOf(round)), w.BatchBytes)
 	}
-	for i, l := range round {
+	if errs == nil {
+		w.outcome.Written += len(round)
+	}
+	for i := range errs {
+		l := &round[i]
 		switch err := errs[i]; {
 		case err == nil:
 			w.outcome.Written++
 		case errors.Is(err, errUnanswered):
 			w.outcome.Unanswered = append(w.outcome.Unanswered, l.number)
 		case errors.Is(err, kerr.PolicyViolation):
-			stopped = cmp.Or(stopped, w.refuseAsClosed(l))
+			stopped = cmp.Or(stopped, w.refuseAsClosed(*l))
 		case !isAboutRecord(err):
 			w.fail(l, err)
 			stopped = cmp.Or(stopped, err)
 		case len(round) > 1:
-			refused = append(refused, l)
+			refused = append(refused, *l)
 		case errors.Is(err, kerr.MessageTooLarge):
-			w.fail(l, w.rules.tooLarge(l.record))
+			w.fail(l, w.rules.tooLarge(l))
 		case errors.Is(err, kerr.InvalidRecord) && w.check(l) == nil:
-			w.fail(l, w.rules.schemas.explain(l.record, err))
+			w.fail(l, w.rules.schemas.explain(w.Topic, l, err))
 		default:
 			w.fail(l, cmp.Or(w.check(l), err))
 		}
@@ -254,7 +272,7 @@ func (w *Writer) loadRules(ctx context.Context) {
 	}
 }
 
-func (w *Writer) fail(l line, err error) {
+func (w *Writer) fail(l *line, err error) {
 	w.outcome.Failed = append(w.outcome.Failed, l.number)
 	w.Report(l.number, err)
 }

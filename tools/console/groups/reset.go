@@ -131,7 +131,7 @@ func resetCommand(r *web.Request, name string, withShift bool) (web.Command, err
 	case to == "offset" && (notNumber != nil || number < 0):
 		return c, web.Invalid("Write the offset as a whole number from 0.")
 	case to == "offset":
-		return c.Flag("to", strconv.FormatInt(number, 10)), nil
+		return c.Flag("to", admin.OffsetText(number)), nil
 	case to == "shift" && withShift && notNumber != nil:
 		return c, web.Invalid("Write a whole number, such as 1 to skip a record, or -100 to read 100 again.")
 	case to == "shift" && withShift:

@@ -1,7 +1,6 @@
 package records
 
 import (
-	"encoding/json"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -12,7 +11,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/schemas"
 	"github.com/gregorbroker/gregor/tools/admin/config"
-	"github.com/gregorbroker/gregor/tools/cli/consume"
+	"github.com/gregorbroker/gregor/tools/admin/record"
 	"github.com/gregorbroker/gregor/tools/console/parts"
 	"github.com/gregorbroker/gregor/tools/console/web"
 )
@@ -54,12 +53,7 @@ func planCopy(r *web.Request, rd *reader, record batch.Record, tombstone bool) (
 	case slices.ContainsFunc(record.Headers, func(h batch.Header) bool { return !utf8.Valid(h.Key) }):
 		return web.Plan{}, web.Invalid("The name of a header is not UTF-8, so the copy would differ. Send it with the program that wrote it.")
 	}
-	copied := consume.JSONRecord(clientRecord(rd.topic, rd.partition, &record))
-	fields := map[string]any{"key": copied.Key, "value": copied.Value}
-	if copied.Headers != nil {
-		fields["headers"] = copied.Headers
-	}
-	line, _ := json.Marshal(fields) // every record can be encoded
+	line := inputOf(&record)
 	topic, id, partition, key := rd.topic, rd.metadata.TopicID, web.ID(rd.partition), contentOf(rd.readable.Key, shownPartBytes)
 	preview := againPreview(partition, key, contentOf(rd.readable.Value, shownPartBytes), rd.transaction)
 	if tombstone {
@@ -67,6 +61,16 @@ func planCopy(r *web.Request, rd *reader, record batch.Record, tombstone bool) (
 	}
 	return web.Plan{Preview: preview, Next: web.URL(recordsURL(topic), "partition", partition), Check: parts.IsSameTopic(topic, ids.UUID(id).String()),
 		Commands: []web.Command{web.Gregor("produce", topic).Flag("input", "json").Flag("partition", partition).Input(string(line), false)}}, nil
+}
+
+// inputOf returns a line for gregor produce --input json.
+func inputOf(r *batch.Record) []byte {
+	line := []byte("{")
+	if len(r.Headers) > 0 {
+		line = append(record.AppendHeaders(append(line, `"headers":`...), r.Headers), ',')
+	}
+	line = record.AppendContent(append(line, `"key":`...), r.Key)
+	return append(record.AppendContent(append(line, `,"value":`...), r.Value), '}')
 }
 
 // keepsAllValues reports whether a topic is known not to be compacted.

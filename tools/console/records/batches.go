@@ -8,6 +8,7 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/logread"
+	"github.com/gregorbroker/gregor/tools/admin/record"
 	"github.com/gregorbroker/gregor/tools/console/parts"
 	"github.com/gregorbroker/gregor/tools/console/web"
 )
@@ -16,13 +17,6 @@ import (
 const (
 	smallBatchBytes = 4 << 20
 	largeBatchBytes = 64_000_000
-)
-
-// The states of a record whose transaction is not known to be committed. Exports have these words.
-const (
-	aborted = "aborted"
-	// undecided is a transaction that is open, or that follows an open one. Brokers report the end of neither.
-	undecided = "undecided"
 )
 
 // readBatches reads the whole batches of a response, until the range of the cursor ends or changes.
@@ -35,11 +29,7 @@ func (rd *reader) readBatches(ctx context.Context, c *cursor, a *logread.Answer,
 		c.Succeed()
 		c.servedIn = rd.round + 1
 		c.next = max(min(c.next, int64(v.BaseOffset())), c.floor)
-		if rd.transaction = ""; v.Hidden {
-			rd.transaction = aborted
-		} else if v.IsTransactional() && !decided {
-			rd.transaction = undecided
-		}
+		rd.transaction = record.TransactionOf(v, decided)
 		if v.IsControl() || v.Hidden && rd.committed || int64(v.BaseOffset()) >= c.to {
 			rd.count(c, int64(v.Len()))
 		} else if err := rd.readBatch(ctx, c, v.View, s); err != nil || c.err != nil {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/schemas"
+	"github.com/gregorbroker/gregor/tools/admin/record"
 	"github.com/gregorbroker/gregor/tools/admin/schema"
 	"github.com/gregorbroker/gregor/tools/console/web"
 )
@@ -52,14 +53,8 @@ func (rd *reader) decode(ctx context.Context, record *batch.Record) {
 	}
 }
 
-func (rd *reader) decodePart(ctx context.Context, record *batch.Record, part schema.Part, data []byte) schema.Decoded {
-	var header []byte
-	for _, h := range record.Headers {
-		if string(h.Key) == part.Header() {
-			header = h.Value
-		}
-	}
-	d := rd.decoder.Decode(ctx, rd.topic, part, data, header)
+func (rd *reader) decodePart(ctx context.Context, r *batch.Record, part schema.Part, data []byte) schema.Decoded {
+	d := rd.decoder.Decode(ctx, rd.topic, part, data, record.SchemaHeader(r.Headers, part))
 	if schema.IsOutage(d.Err) && !errors.Is(d.Err, schema.ErrNoRegistry) {
 		rd.unavailable = d.Err
 	}

@@ -2,11 +2,9 @@ package records
 
 import (
 	"bufio"
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/base64"
-	"encoding/json"
 	"fmt"
 	"mime"
 	"net/http"
@@ -14,11 +12,9 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"github.com/gregorbroker/gregor/protocol/batch"
+	"github.com/gregorbroker/gregor/tools/admin/record"
 	"github.com/gregorbroker/gregor/tools/admin/schema"
-	"github.com/gregorbroker/gregor/tools/cli/consume"
 	"github.com/gregorbroker/gregor/tools/console/web"
 )
 
@@ -80,7 +76,7 @@ func (p *pages) export(w http.ResponseWriter, r *web.Request) error {
 	if err != nil {
 		return err
 	}
-	extension, contentType, heading, appendLine := "jsonl", "application/jsonl", "", appendJSON
+	extension, contentType, heading, appendLine := "jsonl", "application/jsonl", "", record.AppendJSON
 	switch r.Param("format") {
 	case "", "jsonl":
 	case "csv":
@@ -100,7 +96,7 @@ func (p *pages) export(w http.ResponseWriter, r *web.Request) error {
 	response := &flushingWriter{w: w}
 	out := bufio.NewWriterSize(response, exportBufferBytes)
 	_, _ = out.WriteString(heading) // Flush returns the error
-	var line bytes.Buffer
+	var line []byte
 	limit := r.Site.Fit(maxExportedBytes, 1_100_000)
 	err = rd.each(r.Context(), func(c *cursor, found *batch.Record) error {
 		if int64(rd.iterator.Size()) > limit {
@@ -116,14 +112,13 @@ func (p *pages) export(w http.ResponseWriter, r *web.Request) error {
 		if int(rd.iterator.Size())+len(key.JSON)+len(value.JSON) > largeRecordBytes {
 			select {
 			case p.largeLine <- struct{}{}:
-				defer func() { line = bytes.Buffer{}; <-p.largeLine }()
+				defer func() { line = nil; <-p.largeLine }()
 			case <-r.Context().Done():
 				return r.Context().Err()
 			}
 		}
-		line.Reset()
-		appendLine(&line, clientRecord(v.topic, c.id, found), key, value, rd.transaction)
-		_, err := out.Write(line.Bytes())
+		line = appendLine(line[:0], &record.Record{Record: *found, Topic: v.topic, Partition: c.id, Transaction: rd.transaction, Decoded: &[2]schema.Decoded{key, value}})
+		_, err := out.Write(line)
 		return err
 	})
 	if err = cmp.Or(err, rd.undecoded()); err == nil {
@@ -146,25 +141,6 @@ func (rd *reader) undecoded() error {
 	return fmt.Errorf("the export needs the registry, unless it has raw=on and no search: %w", rd.unavailable)
 }
 
-// clientRecord shares the bytes of the record.
-func clientRecord(topic string, partition int32, r *batch.Record) *kgo.Record {
-	out := &kgo.Record{Topic: topic, Partition: partition, Offset: int64(r.Offset), Timestamp: time.UnixMilli(r.Timestamp), Key: r.Key, Value: r.Value}
-	for _, h := range r.Headers {
-		out.Headers = append(out.Headers, kgo.RecordHeader{Key: string(h.Key), Value: h.Value})
-	}
-	return out
-}
-
-// appendJSON appends a line of gregor consume. gregor produce refuses a line with a transaction, which would become committed.
-func appendJSON(line *bytes.Buffer, r *kgo.Record, key, value schema.Decoded, transaction string) {
-	encoder := json.NewEncoder(line)
-	encoder.SetEscapeHTML(false)
-	_ = encoder.Encode(struct { // every record can be encoded
-		consume.DecodedRecord
-		Transaction string `json:"transaction,omitempty"`
-	}{consume.JSONDecoded(r, key, value), transaction})
-}
-
 // attach makes the browser save a response, and never show it.
 func attach(w http.ResponseWriter, contentType, name string) {
 	w.Header().Set("Content-Type", contentType)
@@ -174,18 +150,18 @@ func attach(w http.ResponseWriter, contentType, name string) {
 
 const csvHeading = "partition,offset,time,key,key_encoding,value,value_encoding,headers,transaction\r\n"
 
-func appendCSV(line *bytes.Buffer, r *kgo.Record, decodedKey, decodedValue schema.Decoded, transaction string) {
+func appendCSV(line []byte, r *record.Record) []byte {
 	var when string
-	if r.Timestamp.UnixMilli() >= 0 {
-		when = r.Timestamp.UTC().Format("2006-01-02T15:04:05.000Z")
+	if r.Timestamp >= 0 {
+		when = time.UnixMilli(r.Timestamp).UTC().Format("2006-01-02T15:04:05.000Z")
 	}
-	key, keyEncoding := csvCell(decodedKey.Or(r.Key))
-	value, valueEncoding := csvCell(decodedValue.Or(r.Value))
+	key, keyEncoding := csvCell(r.Readable(schema.Key))
+	value, valueEncoding := csvCell(r.Readable(schema.Value))
 	var headers []byte
 	if len(r.Headers) > 0 {
-		headers, _ = json.Marshal(consume.JSONRecord(r).Headers) // all headers can be encoded
+		headers = record.AppendHeaders(nil, r.Headers)
 	}
-	fmt.Fprintf(line, "%d,%d,%s,%s,%s,%s,%s,%s,%s\r\n", r.Partition, r.Offset, when, quoteCSV(key), keyEncoding, quoteCSV(value), valueEncoding, quoteCSV(string(headers)), transaction)
+	return fmt.Appendf(line, "%d,%d,%s,%s,%s,%s,%s,%s,%s\r\n", r.Partition, r.Offset, when, quoteCSV(key), keyEncoding, quoteCSV(value), valueEncoding, quoteCSV(string(headers)), r.Transaction)
 }
 
 // csvCell returns a key or value in a form that no spreadsheet evaluates, and the name of this form.

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/gregorbroker/gregor/tools/admin"
 	"github.com/gregorbroker/gregor/tools/console/web"
 )
 
@@ -136,7 +137,7 @@ func (v view) consumeCommand() web.Command {
 	if v.partition != allPartitions {
 		c = c.Flag("partition", web.ID(v.partition))
 	}
-	return c.Switch("committed", v.committed)
+	return c.Switch("committed=false", !v.committed)
 }
 
 // withSearch adds the search of a request to gregor consume.
@@ -158,7 +159,7 @@ func (res result) command(r *web.Request) (_ web.Command, note string) {
 		return withSearch(r, c).Flag("from", r.Field("from")).Flag("until", r.Field("until")), note
 	case len(res.cursors) == 1 && len(res.rows) > 0 && (paged || !res.newestFirst()):
 		first := min(res.rows[0].offset, res.rows[len(res.rows)-1].offset)
-		return c.Flag("from", web.ID(first)).Flag("count", web.ID(len(res.rows))), ""
+		return c.Flag("from", admin.OffsetText(first)).Flag("count", web.ID(len(res.rows))), ""
 	case paged && len(res.rows) > 0:
 		oldest := res.rows[0].timestamp
 		for _, row := range res.rows {

@@ -2,7 +2,9 @@ package topics
 
 import (
 	"strings"
+	"time"
 
+	"github.com/gregorbroker/gregor/tools/admin"
 	"github.com/gregorbroker/gregor/tools/admin/topic"
 	"github.com/gregorbroker/gregor/tools/console/parts"
 	"github.com/gregorbroker/gregor/tools/console/web"
@@ -32,7 +34,7 @@ func planEmpty(r *web.Request) (web.Plan, error) {
 	var partitions []topic.Emptied
 	t, err := lookUp(r.Context(), r.Client, name)
 	if err == nil {
-		partitions, err = topic.PlanEmpty(r.Context(), r.Client, name, nil)
+		partitions, err = topic.PlanEmpty(r.Context(), r.Client, name, nil, time.Time{})
 	}
 	if err != nil {
 		return web.Plan{}, web.Explained(r, "topic empty", err)
@@ -40,7 +42,7 @@ func planEmpty(r *web.Request) (web.Plan, error) {
 	var ends []string
 	var records int64
 	for _, p := range partitions {
-		ends, records = append(ends, web.ID(p.Before)), records+p.Records
+		ends, records = append(ends, admin.OffsetText(p.Before)), records+p.Records
 	}
 	return web.Plan{Preview: emptyPreview(name, records), Button: "Empty topic", Destroys: name, Check: parts.IsSameTopic(name, t.ID), Next: web.TopicURL(name),
 		Commands: []web.Command{web.Gregor("topic empty", name).Flag("before", strings.Join(ends, ",")).Switch("execute", true)}}, nil

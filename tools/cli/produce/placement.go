@@ -1,0 +1,133 @@
+package produce
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregorbroker/gregor/tools/admin/keyhash"
+)
+
+// placement chooses the partitions of keys on a topic that may be compacted, so that a record replaces the key's last one.
+// It reads a sample of the topic at the first key. It reads the whole topic at the first tombstone, or if no partitioner
+// fits the sample. A user without DESCRIBE_CONFIGS cannot tell whether the topic is compacted, and is refused only a tombstone.
+type placement struct {
+	ctx        context.Context // of the command; parsers have none
+	cl         *kgo.Client
+	topic      string
+	partitions int32
+	chosen     keyhash.Partitioner // with --partitioner, or else ""
+	notice     func(format string, args ...any)
+
+	rules       *topicRules         // nil until the first key
+	partitioner keyhash.Partitioner // "" if none fits
+	index       *keyhash.Index
+	unreadable  error // why the topic's keys cannot be read
+	// hasUnindexed says that this command has placed values before the index was read, which may therefore lack them.
+	hasUnindexed bool
+	unmatched    int // tombstones whose key has no value
+	found        []int32
+}
+
+// placementError stops the input, because each later key would fail too.
+type placementError struct{ error }
+
+func (e placementError) Unwrap() error { return e.error }
+
+// place appends a record with a key once for each partition that must get it.
+func (p *placement) place(lines []line, l line) ([]line, error) {
+	if p.rules == nil {
+		p.begin()
+	}
+	switch {
+	case p.rules.isKnown && !p.rules.compacted:
+		return append(lines, l), nil
+	case l.value == nil:
+		return p.placeTombstone(lines, l)
+	case p.partitioner == "" && !p.rules.isKnown:
+		l.partition = keyhash.Murmur2.Partition(l.key, p.partitions)
+	case p.partitioner == "" && p.readIndex() != nil:
+		return lines, p.refusal()
+	case p.partitioner != "":
+		l.partition = p.partitioner.Partition(l.key, p.partitions)
+	}
+	if p.index == nil {
+		p.hasUnindexed = true
+		return append(lines, l), nil
+	}
+	p.found = p.index.Partitions(p.found[:0], l.key)
+	if len(p.found) > 0 && p.chosen == "" && !slices.Contains(p.found, l.partition) {
+		l.partition = p.found[0]
+	}
+	if l.partition == anyPartition {
+		return lines, errors.New("the key is new, and the topic's keys follow no single partitioner; choose one with --partitioner: " + keyhash.Help)
+	}
+	p.index.Set(l.key, l.partition, true)
+	return append(lines, l), nil
+}
+
+func (p *placement) begin() {
+	p.rules = new(describeRules(p.ctx, p.cl, p.topic))
+	switch {
+	case p.chosen != "":
+		p.partitioner = p.chosen
+	case p.partitions == 1:
+		p.partitioner = keyhash.Murmur2
+	case p.rules.compacted || !p.rules.isKnown:
+		var fitting keyhash.Fitting
+		if fitting, p.unreadable = keyhash.Sample(p.ctx, p.cl, p.topic); p.unreadable == nil && len(fitting) > 0 {
+			p.partitioner = fitting[0]
+		}
+	}
+}
+
+func (p *placement) readIndex() error {
+	if p.index == nil && p.unreadable == nil {
+		index, err := keyhash.ReadIndex(p.ctx, p.cl, p.topic)
+		if p.unreadable = err; err == nil {
+			p.index = index
+		}
+	}
+	return p.unreadable
+}
+
+func (p *placement) refusal() error {
+	cause := p.unreadable
+	if errors.Is(cause, kerr.TopicAuthorizationFailed) {
+		cause = errors.New("the user lacks READ on it")
+	}
+	return placementError{fmt.Errorf("a key must go to the partition in which topic %s has it, and that is unknown: %v; "+
+		"name the --partitioner of the topic's producers: %s", p.topic, cause, keyhash.Help)}
+}
+
+func (p *placement) placeTombstone(lines []line, l line) ([]line, error) {
+	wasUnreadable := p.unreadable != nil
+	p.found = p.found[:0]
+	switch err := p.readIndex(); {
+	case err == nil:
+		p.found = p.index.Partitions(p.found, l.key)
+	case p.chosen == "" && p.partitions > 1:
+		return lines, p.refusal()
+	case !wasUnreadable:
+		p.notice("not checked whether the topic has the keys of the tombstones: %v", err)
+	}
+	if p.index != nil && len(p.found) == 0 && !p.hasUnindexed {
+		p.unmatched++
+	}
+	hashed := cmp.Or(p.partitioner, keyhash.Murmur2).Partition(l.key, p.partitions)
+	if len(p.found) == 0 || p.hasUnindexed && !slices.Contains(p.found, hashed) {
+		p.found = append(p.found, hashed)
+	}
+	for _, l.partition = range p.found {
+		lines = append(lines, l)
+		if p.index != nil {
+			p.index.Set(l.key, l.partition, false)
+		}
+	}
+	return lines, nil
+}
