@@ -123,6 +123,13 @@ func (x *Exchange) Hurry() {
 	}()
 }
 
+// SwapBuffer returns the buffer of the last response, which then stays valid, and reads the next ones into another.
+func (x *Exchange) SwapBuffer(other []byte) []byte {
+	last := x.buf
+	x.buf = other
+	return last
+}
+
 // encodeLocked puts the next request into x.out.
 func (x *Exchange) encodeLocked(req kmsg.Request) (correlation int32, _ expectation) {
 	x.next++

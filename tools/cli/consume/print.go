@@ -6,6 +6,7 @@ import (
 	"os"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"golang.org/x/term"
 
 	"github.com/gregorbroker/gregor/tools/admin/record"
 	"github.com/gregorbroker/gregor/tools/admin/schema"
@@ -70,7 +71,7 @@ func (f *flags) lineFormat(isTerminal bool) lineFormat {
 
 func isTerminal(out io.Writer) bool {
 	file, ok := out.(*os.File)
-	return ok && command.IsTerminal(file)
+	return ok && term.IsTerminal(int(file.Fd()))
 }
 
 func (p *printer) isFull() bool { return p.maxLines > 0 && p.lines >= p.maxLines }

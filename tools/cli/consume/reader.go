@@ -13,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/protocol/logread"
 	"github.com/gregorbroker/gregor/tools/admin"
@@ -87,11 +88,13 @@ type reader struct {
 	held          []heldPartition // whose end is an open transaction
 	toldOfHeld    bool
 
-	cursors     map[partition]*cursor
-	seen        map[partition]bool // partitions that have or had a cursor
-	leaderless  map[string]string  // by topic: its partitions without a leader, with the fix
-	refreshedAt time.Time
-	errs        []error // of partitions that were not read completely
+	cursors      map[partition]*cursor
+	links        map[int32]*link    // by broker
+	seen         map[partition]bool // partitions that have or had a cursor
+	leaderless   map[string]string  // by topic: its partitions without a leader, with the fix
+	fetchedBytes int64
+	refreshedAt  time.Time
+	errs         []error // of partitions that were not read completely
 }
 
 type offsetRange struct{ from, to int64 }
@@ -99,7 +102,12 @@ type offsetRange struct{ from, to int64 }
 // run prints what it can, and then returns the errors of all partitions.
 func (r *reader) run(ctx context.Context) error {
 	r.cursors, r.seen = map[partition]*cursor{}, map[partition]bool{}
-	r.leaderless = map[string]string{}
+	r.leaderless, r.links = map[string]string{}, map[int32]*link{}
+	defer func() {
+		for _, k := range r.links {
+			k.close()
+		}
+	}()
 	err := r.findPartitions(ctx)
 	if err == nil {
 		err = byleader.Run(ctx, r, byleader.Unlimited)
@@ -140,7 +148,7 @@ func (r *reader) Request(broker int32, cursors []*cursor) byleader.Request[*curs
 	if slices.ContainsFunc(cursors, func(c *cursor) bool { return !c.listed }) {
 		cursors = slices.DeleteFunc(cursors, func(c *cursor) bool { return c.listed })
 	}
-	leader := logread.Reader{Send: admin.FetchSender(r.cl.Broker(int(broker))), Committed: r.committed, MaxBytes: fetchBytes, Wait: fetchWait}
+	leader := logread.Reader{Send: admin.FetchSender(r.requestor(broker, cursors[0])), Committed: r.committed, MaxBytes: fetchBytes, Wait: fetchWait}
 	if !r.committed && cursors[0].listed {
 		leader.Committed = !slices.ContainsFunc(cursors, func(c *cursor) bool { return c.isHeld })
 		cursors = slices.DeleteFunc(cursors, func(c *cursor) bool { return c.isHeld == leader.Committed })
@@ -164,10 +172,22 @@ func (r *reader) Request(broker int32, cursors []*cursor) byleader.Request[*curs
 	}
 }
 
+// requestor returns a link only for a large backlog. A few records do not repay another connection.
+func (r *reader) requestor(broker int32, first *cursor) kmsg.Requestor {
+	if !first.listed || r.fetchedBytes < linkAfterBytes || r.LacksQuorum() {
+		return r.cl.Broker(int(broker))
+	}
+	if r.links[broker] == nil {
+		r.links[broker] = &link{cl: r.cl, broker: broker}
+	}
+	return r.links[broker]
+}
+
 // take moves the cursors, and prints the records of a reply.
 func (r *reader) take(ctx context.Context, results []result, sentAt time.Time, askAhead func()) error {
 	slices.SortFunc(results, func(a, b result) int { return cmp.Or(cmp.Compare(a.topic, b.topic), cmp.Compare(a.id, b.id)) })
 	for i := range results {
+		r.fetchedBytes += results[i].bytes
 		r.advance(&results[i], sentAt)
 	}
 	if r.count <= 0 { // the broker works while the records are printed

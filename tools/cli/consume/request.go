@@ -16,6 +16,7 @@ import (
 const (
 	fetchBytes     = 16 << 20
 	partitionBytes = 1 << 20
+	linkAfterBytes = partitionBytes / 2
 	fetchWait      = 500 * time.Millisecond
 )
 
@@ -36,6 +37,7 @@ type result struct {
 	err     error
 	offsets logOffsets
 	records record.Fetched
+	bytes   int64 // that were fetched
 	isHeld  bool  // the records from next on follow the start of an open transaction
 	next    int64 // the offset after the fetched batches, which may be empty, aborted or markers
 }
@@ -108,7 +110,7 @@ func (q request) fetch(ctx context.Context, positions []logread.Position, result
 	for i, a := range answers {
 		if res := &results[i]; a.Err != logread.ErrThrottled {
 			res.records, res.err = record.Take(&a, q.Committed, q.keepsAborted)
-			res.next = res.records.To
+			res.next, res.bytes = res.records.To, int64(len(a.RecordBatches))
 			res.isHeld = res.err == nil && 0 <= a.LastStableOffset && a.LastStableOffset <= res.next && res.next < a.HighWatermark
 			needsOtherFetch := res.isHeld && q.Committed && q.keepsAborted
 			moved = moved || res.next > a.From.Offset || needsOtherFetch
