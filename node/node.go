@@ -113,6 +113,8 @@ type Node struct {
 	certificates    *certificates
 	restrictions    restrictions
 	logins          *listenerLogins
+	reviews         credentialReviews
+	denials         *denialLog
 	security        securities
 	audit           *audit.Log           // nil without gregor.audit.log.file
 	callCounts      []monitor.CallCounts // of each role
@@ -258,7 +260,7 @@ func (n *Node) Reload() {
 	if n.audit != nil {
 		n.audit.Rotate()
 	}
-	if listeners, _ := n.certificates.present(); len(listeners) > 0 {
+	if listeners, _ := n.certificates.present(); len(listeners)+len(n.certificates.exporterPorts()) > 0 {
 		n.log.Info("Reloading the certificates")
 		ctx, cancel := context.WithTimeout(context.Background(), reloadWait)
 		defer cancel()

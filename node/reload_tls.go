@@ -15,6 +15,7 @@ import (
 	"github.com/gregorbroker/gregor/internal/bubble"
 	"github.com/gregorbroker/gregor/node/monitor"
 	"github.com/gregorbroker/gregor/protocol/configs"
+	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/protocol/security/tlsconfig"
 )
@@ -34,14 +35,16 @@ type certificates struct {
 	httpPort      func() *tls.Config  // nil if the HTTP port has no TLS
 	registry      *tlsconfig.Listener // nil unless the schema registry has its own stores
 	readLogins    func()              // runs whenever the files are checked
+	changed       func()              // runs after a listener has got new stores or revocation lists
 	wake          chan struct{}       // has an element if the files must be read again
 	reloading     bubble.Mutex        // held while files are read; only reload() waits for it
 	listProblems  map[string][]string // the logged lines about each listener's revocation lists; guarded by reloading
 
 	mu        sync.Mutex // guards the fields below
 	listeners []*tlsconfig.Listener
-	values    *configs.Values   // the configuration of the last published image
-	failures  map[string]string // the last error of a listener whose new configuration cannot be used
+	exporters []*tlsconfig.Listener // their stores come from rule files, and only their revocation lists are reloaded
+	values    *configs.Values       // the configuration of the last published image
+	failures  map[string]string     // the last error of a listener whose new configuration cannot be used
 	// stored is the configuration that the metadata log had at the start. It replaces values until the image
 	// contains the offset storedAt, because older stores may not be accepted by the quorum. Then it is nil.
 	stored   *configs.Values
@@ -144,8 +147,12 @@ func (c *certificates) reload() {
 	defer c.reloading.Unlock()
 	listeners, v := c.present()
 	for _, l := range listeners {
+		before := l.Server()
 		listErr := c.reloadRevocations(l, v)
 		changed, err := l.ReloadStores(v)
+		if l.Server() != before {
+			c.reviewConnections()
+		}
 		if c.recordResult(l.Name, errors.Join(listErr, err)) && err != nil {
 			c.log.Error("Cannot use the new certificates; the current ones remain in use until they expire",
 				zap.Error(err), zap.Time("expire", l.Expires()))
@@ -159,7 +166,30 @@ func (c *certificates) reload() {
 			}
 		}
 	}
+	for _, l := range c.exporterPorts() {
+		_ = c.reloadRevocations(l, v) // it has logged the error
+	}
 	c.readLogins()
+}
+
+// reviewConnections also has the files read again before the review closes a connection, because they may have been
+// incomplete.
+func (c *certificates) reviewConnections() {
+	c.changed()
+	time.AfterFunc(conn.RevocationGrace*2/3, c.readAgain)
+}
+
+// watchRevocations makes reload read the revocation lists of a JMX exporter's port too.
+func (c *certificates) watchRevocations(l *tlsconfig.Listener) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.exporters = append(c.exporters, l)
+}
+
+func (c *certificates) exporterPorts() []*tlsconfig.Listener {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.Clone(c.exporters)
 }
 
 // reloadRevocations reads a listener's revocation lists again. It logs each problem once, also if only the time has
@@ -227,7 +257,7 @@ func (c *certificates) revocationWarnings() (out []string) {
 func (c *certificates) revocationsDue() map[string]int64 {
 	out := map[string]int64{}
 	listeners, _ := c.present()
-	for _, l := range listeners {
+	for _, l := range append(listeners, c.exporterPorts()...) {
 		if at := l.RevocationsDue(time.Now()); !at.IsZero() {
 			out[l.Name] = at.UnixMilli()
 		}

@@ -3,6 +3,7 @@ package console
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
@@ -38,6 +39,9 @@ type Server struct {
 	address string
 	setting string             // the key or flag that has the address
 	tls     func() *tls.Config // nil = HTTP
+	// checkRevoked is conn.Security.CheckRevoked for the port; nil if it never asks for certificates.
+	checkRevoked func([]*x509.Certificate) error
+	stopWatching func() // ends watchClientCertificates; nil if that does not run
 	// renewals read the certificates of the port and of the connections to the brokers.
 	renewals []*renewal
 
@@ -68,7 +72,7 @@ func (s *Server) isLocal() bool { return configs.IsLoopback(s.host()) }
 
 func isWildcard(host string) bool { return host == "" || net.ParseIP(host).IsUnspecified() }
 
-// URL returns the address for a browser on this machine.
+// URL returns the address for a browser on this machine. That of `gregor console` may contain a secret token.
 func (s *Server) URL() string {
 	scheme, host := "http://", s.host()
 	if s.tls != nil {
@@ -77,7 +81,11 @@ func (s *Server) URL() string {
 	if isWildcard(host) {
 		host = "localhost"
 	}
-	return scheme + net.JoinHostPort(host, strconv.Itoa(s.listener.Addr().(*net.TCPAddr).Port))
+	url := scheme + net.JoinHostPort(host, strconv.Itoa(s.listener.Addr().(*net.TCPAddr).Port))
+	if s.options.token != "" {
+		url += "/" + s.options.token
+	}
+	return url
 }
 
 // Warnings returns a line for each unsafe setting.
@@ -111,6 +119,7 @@ func (s *Server) Start(brokers []string) {
 			c.NextProtos = []string{"h2", "http/1.1"} // with HTTP/1.1, six tails use all connections of a browser
 			return c, nil
 		}}
+		s.watchClientCertificates()
 		serve = func() error { return s.http.ServeTLS(listener, "", "") }
 	}
 	go func() {
@@ -138,6 +147,9 @@ func (s *Server) Close(ctx context.Context) {
 	}
 	if s.http == nil {
 		return
+	}
+	if s.stopWatching != nil {
+		s.stopWatching()
 	}
 	closed := make(chan struct{})
 	go func() {

@@ -32,7 +32,7 @@ func TestPlain(t *testing.T) {
 // A session ends when the credentials expire, or after connections.max.reauth.ms if this is earlier.
 func TestReauthentication(t *testing.T) {
 	passwords := NewPlain(Passwords{"alice": "a", "bob": "b"}.Check)
-	s := &Server{Mechanisms: []Enabled{{Plain, passwords, time.Minute}, {"OTHER", passwords, 0}}}
+	s := &Server{Mechanisms: []Enabled{{Name: Plain, Start: passwords, MaxSession: time.Minute}, {Name: "OTHER", Start: passwords}}}
 	l, now := Login{}, time.Now()
 	step := func(mechanism, message string) error {
 		t.Helper()
@@ -70,6 +70,14 @@ func TestReauthentication(t *testing.T) {
 	now = now.Add(time.Second)
 	if err := step("OTHER", "\x00alice\x00a"); err == nil || err.Error() != "SASL mechanism 'OTHER' requested by client is not supported for re-authentication of mechanism 'PLAIN'" {
 		t.Error(err)
+	}
+}
+
+func TestClientMayRenewAShortSession(t *testing.T) {
+	now := time.Now()
+	l := Login{who: user("alice"), again: now, expires: now.Add(500 * time.Millisecond)}
+	if l.MayBegin(now.Add(100*time.Millisecond)) || !l.MayBegin(now.Add(400*time.Millisecond)) {
+		t.Error("want a re-authentication only in the second half of the session")
 	}
 }
 
