@@ -105,27 +105,7 @@ func Text(text string) Matcher {
 	if strings.ToUpper(text) == string(wanted) {
 		return func(_ context.Context, data []byte) bool { return bytes.Contains(data, wanted) }
 	}
-	var lower [256]byte
-	for i := range lower {
-		if lower[i] = byte(i); 'A' <= i && i <= 'Z' {
-			lower[i] += 'a' - 'A'
-		}
-	}
-	var buffer []byte
-	return func(_ context.Context, data []byte) bool {
-		for {
-			piece := append(buffer[:0], data[:min(len(data), pieceBytes)]...)
-			for i, b := range piece {
-				piece[i] = lower[b]
-			}
-			if buffer = piece; bytes.Contains(piece, wanted) {
-				return true
-			} else if len(piece) == len(data) {
-				return false
-			}
-			data = data[len(piece)-len(wanted):]
-		}
-	}
+	return func(_ context.Context, data []byte) bool { return containsFold(data, wanted) }
 }
 
 func parseRegexp(expression string) (Matcher, error) {

@@ -52,18 +52,39 @@ func NextToken(data []byte) (token, rest []byte) {
 	end := 1
 	switch {
 	case data[0] == '"':
-		for ; end < len(data) && data[end] != '"'; end++ {
-			if data[end] == '\\' {
-				end++
-			}
-		}
-		end = min(end+1, len(data))
+		end = stringEnd(data)
 	case !IsPunctuation(data[0]):
 		for end < len(data) && data[end] > ' ' && !IsPunctuation(data[end]) {
 			end++
 		}
 	}
 	return data[:end], data[end:]
+}
+
+// stringEnd returns the length of the string with which data begins, or of data if the string does not end.
+func stringEnd(data []byte) int {
+	const short = 16 // most strings end before a call of IndexByte pays
+	end := 1
+	for end < min(len(data), short) {
+		switch data[end] {
+		case '"':
+			return end + 1
+		case '\\':
+			end++
+		}
+		end++
+	}
+	for end < len(data) {
+		quote := bytes.IndexByte(data[end:], '"')
+		if quote < 0 {
+			break
+		}
+		backslashes := quote - len(bytes.TrimRight(data[end:end+quote], `\`))
+		if end += quote + 1; backslashes%2 == 0 {
+			return end
+		}
+	}
+	return len(data)
 }
 
 // IsPunctuation reports whether a byte is a token by itself.

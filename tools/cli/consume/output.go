@@ -15,6 +15,8 @@ import (
 const (
 	outputBytes, outputRecords = 256 << 10, 16 << 10
 	neverBlocks                = math.MaxInt32
+	// longPieceBytes is for a line that no write keeps whole. It lets the command see that a slow reader still reads.
+	longPieceBytes = 16 << 10
 	// blockedWriteLimit is the time after a signal for which a write may block.
 	blockedWriteLimit = time.Second
 )
@@ -126,7 +128,7 @@ func (o *Output) writePieces(ctx context.Context, written *atomic.Int64) error {
 			next++
 		}
 		for end := o.ends[next-1]; start < end; {
-			n, err := o.out.Write(o.buffer[start : start+min(end-start, o.pieceBytes)])
+			n, err := o.out.Write(o.buffer[start : start+min(end-start, max(o.pieceBytes, longPieceBytes))])
 			if err != nil {
 				return err
 			}

@@ -153,7 +153,10 @@ func (r *reader) Request(broker int32, cursors []*cursor) byleader.Request[*curs
 		leader.Committed = !slices.ContainsFunc(cursors, func(c *cursor) bool { return c.isHeld })
 		cursors = slices.DeleteFunc(cursors, func(c *cursor) bool { return c.isHeld == leader.Committed })
 	}
-	req := request{Reader: leader, stop: r.stop, keepsAborted: !r.committed}
+	req := request{Reader: leader, stop: r.stop, keepsAborted: !r.committed, partitionBytes: partitionBytes}
+	if r.fetchedBytes > backlogBytes {
+		req.partitionBytes = int32(max(partitionBytes, backlogBytes/len(cursors)))
+	}
 	req.endIsOptional = r.LacksQuorum() && r.offsets == nil && r.stop.kind == atEnd
 	for _, c := range cursors {
 		req.cursors = append(req.cursors, *c)

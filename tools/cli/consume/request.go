@@ -16,6 +16,8 @@ import (
 const (
 	fetchBytes     = 16 << 20
 	partitionBytes = 1 << 20
+	// backlogBytes is what a few partitions of a large backlog share, which saves round trips.
+	backlogBytes   = 4 << 20
 	linkAfterBytes = partitionBytes / 2
 	fetchWait      = 500 * time.Millisecond
 )
@@ -25,8 +27,9 @@ type request struct {
 	logread.Reader
 	cursors []cursor // either all are listed, or none
 	// keepsAborted is set with --committed=false. Only a fetch of committed records shows which are aborted.
-	keepsAborted bool
-	stop         position // of --until
+	keepsAborted   bool
+	stop           position // of --until
+	partitionBytes int32
 	// endIsOptional lets a partition be read from its start although its leader does not know the end.
 	endIsOptional bool
 }
@@ -56,7 +59,7 @@ func (q request) send(ctx context.Context) (results []result) {
 	var positions []logread.Position
 	for _, c := range q.cursors {
 		results = append(results, result{partition: c.partition, epoch: c.epoch, next: c.next})
-		positions = append(positions, logread.Position{Topic: c.topic, TopicID: c.topicID, Partition: c.id, LeaderEpoch: c.epoch, Offset: c.next, MaxBytes: partitionBytes})
+		positions = append(positions, logread.Position{Topic: c.topic, TopicID: c.topicID, Partition: c.id, LeaderEpoch: c.epoch, Offset: c.next, MaxBytes: q.partitionBytes})
 	}
 	if q.cursors[0].listed {
 		q.fetch(ctx, positions, results)

@@ -184,7 +184,7 @@ func (i Input) readTable(in *bufio.Reader, groups *grouper) (next int, _ error) 
 	} else if err != nil {
 		return 1, err
 	}
-	t.in.beforeWait = groups.send
+	t.in.beforeWait, i.table.memory = groups.send, i.memory
 	defer groups.send()
 	for next, isFirst := t.headerLine+1, true; ; isFirst = false {
 		row, number, err := t.next()
@@ -199,6 +199,7 @@ func (i Input) readTable(in *bufio.Reader, groups *grouper) (next int, _ error) 
 		case err != nil:
 			groups.lines = append(groups.lines, line{number: next, err: err})
 		default:
+			i.memory.reading = next
 			if err := groups.add(next, func(lines []line) ([]line, error) { return i.table.parseRow(lines, row) }); errors.As(err, new(placementError)) {
 				return next, err
 			}

@@ -3,6 +3,7 @@ package produce
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -30,6 +31,8 @@ type Input struct {
 	// LikeJava reads as Kafka's console producer does: each CR ends a line, a bad line ends the input, and no bytes are refused.
 	LikeJava bool
 
+	used   <-chan []line // empty groups, whose memory the writer has given back
+	memory *slabs
 	isJSON bool
 	table  *rowParser   // replaces Parse for a CSV file
 	limit  func() Limit // of a line; it is called only for lines above freeLineBytes
@@ -38,6 +41,7 @@ type Input struct {
 // grouper collects the lines that are sent to the writer together.
 type grouper struct {
 	groups chan<- []line
+	used   <-chan []line
 	lines  []line
 	size   int
 }
@@ -65,13 +69,18 @@ func (g *grouper) send() {
 	for range min(g.size/groupBytes, readAhead) { // a long line takes the room of several groups, which bounds the memory
 		g.groups <- nil
 	}
-	g.lines, g.size = make([]line, 0, len(g.lines)+len(g.lines)/8), 0
+	g.lines, g.size = nil, 0
+	select {
+	case g.lines = <-g.used:
+	default:
+	}
 }
 
 // read sends the lines in groups, and holds none back while it waits for input. It returns the number of the
 // first line that it has not read, and nil at the end of the input.
 func (i Input) read(ctx context.Context, groups chan<- []line) (next int, _ error) {
 	in := bufio.NewReaderSize(command.Interruptible(ctx, i.Reader), readBytes)
+	i.memory = cmp.Or(i.memory, new(slabs))
 	start, err := in.Peek(1)
 	// The decoder waits for three bytes, so it would hold back a first line such as "1". No byte order mark begins in ASCII.
 	if err == nil && start[0] >= utf8.RuneSelf {
@@ -90,19 +99,19 @@ func (i Input) read(ctx context.Context, groups chan<- []line) (next int, _ erro
 		command.Notice("%v", errUnmarkedUTF16)
 	}
 	if i.table != nil {
-		return i.readTable(in, &grouper{groups: groups})
+		return i.readTable(in, &grouper{groups: groups, used: i.used})
 	}
 	if i.LikeJava {
 		in = bufio.NewReaderSize(&lineFeedReader{in: in}, readBytes)
 	}
-	return i.readLines(in, &grouper{groups: groups})
+	return i.readLines(in, &grouper{groups: groups, used: i.used})
 }
 
 func (i Input) readLines(in *bufio.Reader, groups *grouper) (next int, _ error) {
 	defer groups.send()
-	var memory slab
 	for next = 1; ; {
-		text, err := readLine(in, &memory, i.limit)
+		i.memory.reading = next
+		text, err := readLine(in, i.memory, i.limit)
 		if err != nil && errors.Is(err, kerr.MessageTooLarge) {
 			groups.lines = append(groups.lines, line{number: next, err: err})
 			groups.send() // at once, because the line may have no end

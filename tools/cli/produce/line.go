@@ -37,23 +37,3 @@ func ParseWith(parse func(string) (*kgo.Record, error)) parseFunc {
 		return append(lines, l), nil
 	}
 }
-
-// slab has the memory of many lines, so that a line needs no allocation of its own.
-type slab struct{ free []byte }
-
-const slabBytes = 256 << 10
-
-// extend appends to the last result of extend, or begins another text if `text` is nil. The result is never nil.
-func (s *slab) extend(text, more []byte) []byte {
-	size := len(text) + len(more)
-	if size > cap(s.free) || s.free == nil {
-		s.free = append(make([]byte, 0, max(slabBytes, 2*size)), text...)
-	}
-	return append(s.free[:len(text)], more...)
-}
-
-// keep ends a text, so that no later one overwrites it.
-func (s *slab) keep(text []byte) []byte {
-	s.free = text[len(text):]
-	return text[:len(text):len(text)]
-}

@@ -35,11 +35,10 @@ func (w *Writer) lineLimit(ctx context.Context, isJSON bool) Limit {
 }
 
 // readLine is ReadBytes, but stops with MESSAGE_TOO_LARGE within readBytes after the limit. The line's end is then unread.
-func readLine(in *bufio.Reader, memory *slab, limit func() Limit) (text []byte, _ error) {
+func readLine(in *bufio.Reader, memory *slabs, limit func() Limit) (text []byte, _ error) {
 	for {
 		part, err := in.ReadSlice('\n')
 		if size := len(text) + len(part); err == bufio.ErrBufferFull && size > freeLineBytes && size > limit().Bytes {
-			*memory = slab{}
 			return nil, fmt.Errorf("%w; the line has more than %d bytes; end each record with a line feed, or raise %s", kerr.MessageTooLarge, limit().Bytes, limit().Property)
 		}
 		if text = memory.extend(text, part); err != bufio.ErrBufferFull {

@@ -19,7 +19,7 @@ type rowParser struct {
 	columns   []column
 	keyColumn int // -1 without --key-field
 	object    []byte
-	memory    slab
+	memory    *slabs
 }
 
 type column struct {

@@ -4,11 +4,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"math"
 	"math/rand/v2"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -16,7 +14,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/internal/sleep"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/logread"
 	"github.com/gregorbroker/gregor/tools/admin"
@@ -26,6 +23,8 @@ import (
 const (
 	// maxRequestBytes is the largest request that kgo allows.
 	maxRequestBytes = 1 << 30
+	// builderBytes is enough for a round, and the most that a batch.Builder takes back.
+	builderBytes = 1 << 20
 	// stickyBytes is the size of the records without a key that go to one partition, before the next one gets its turn.
 	stickyBytes = 64 << 10
 	// metadataAge is the time after which the sender looks for new partitions, as Java's producer does.
@@ -56,7 +55,8 @@ type sender struct {
 
 	outgoing       []outgoing // by partition; their memory is reused
 	builder        batch.Builder
-	memory         []byte       // of the batches of a round
+	built          batch.View   // the builder's memory, which keeps the last batch of a round
+	memory         []byte       // of the other batches
 	throttledUntil atomic.Int64 // ms since 1970
 }
 
@@ -201,144 +201,4 @@ func (s *sender) stickyPartition(size int) int32 {
 	}
 	s.stickyLeft -= size
 	return s.sticky
-}
-
-// deliver sends the batches until each has its final result.
-func (s *sender) deliver(ctx context.Context, lines []line, pending []*outgoing, waiting *atomic.Pointer[[]int32]) {
-	for {
-		s.build(lines, pending)
-		s.repeat(ctx, slices.Clone(pending), waiting)
-		// A broker forgets an idle producer. The batches that it has certainly not stored get another producer id.
-		pending = slices.DeleteFunc(pending, func(o *outgoing) bool { return !isAboutProducer(o.err) })
-		if len(pending) == 0 {
-			return
-		}
-		s.producer = nil
-		sleep.For(ctx, admin.RetryDelay)
-		if err := s.prepare(ctx); err != nil {
-			giveUp(ctx, pending, err)
-			return
-		}
-	}
-}
-
-func isAboutProducer(err error) bool {
-	return errors.Is(err, kerr.UnknownProducerID) || errors.Is(err, kerr.OutOfOrderSequenceNumber)
-}
-
-func giveUp(ctx context.Context, pending []*outgoing, err error) {
-	if ctx.Err() != nil {
-		err = errUnanswered
-	}
-	for _, o := range pending {
-		o.err = err
-	}
-}
-
-func (s *sender) build(lines []line, pending []*outgoing) {
-	now := time.Now().UnixMilli()
-	s.memory = s.memory[:0]
-	if cap(s.memory) > 2*maxRoundBytes {
-		s.memory = nil
-	}
-	for _, o := range pending {
-		options := batch.Options{Codec: s.codec, LeaderEpoch: -1}
-		if s.producer != nil {
-			s.producer.Sequence = s.sequences[o.partition]
-			options.Producer = s.producer
-		}
-		s.builder.Reset(options)
-		for _, i := range o.lines {
-			l := &lines[i]
-			if l.timestamp == batch.NoTimestamp {
-				l.timestamp = now
-			}
-			s.builder.Append(l.timestamp, l.key, l.value, l.headers)
-		}
-		built, _ := s.builder.Bytes() // the level is valid, and Writer limits the size
-		s.memory = append(s.memory, built...)
-		o.batch = s.memory[len(s.memory)-len(built):]
-		s.builder.Recycle(built)
-	}
-}
-
-// repeat sends the same batches again while their errors are temporary.
-func (s *sender) repeat(ctx context.Context, pending []*outgoing, waiting *atomic.Pointer[[]int32]) {
-	for knownAt := time.Now(); ; {
-		partitions := make([]int32, len(pending))
-		for i, o := range pending {
-			partitions[i] = o.partition
-		}
-		waiting.Store(&partitions)
-		s.attempt(ctx, pending)
-		if pending = slices.DeleteFunc(pending, s.settle); len(pending) == 0 {
-			return
-		}
-		sleep.For(ctx, admin.RetryDelay)
-		err := s.describe(ctx)
-		if !errors.Is(err, kerr.UnknownTopicOrPartition) {
-			knownAt = time.Now()
-		}
-		if ctx.Err() != nil || err != nil && !logread.IsTemporary(err) || time.Since(knownAt) > admin.UnknownFor {
-			giveUp(ctx, pending, err)
-			return
-		}
-	}
-}
-
-// settle reports whether a batch has its final result.
-func (s *sender) settle(o *outgoing) bool {
-	switch {
-	case o.err == nil || errors.Is(o.err, kerr.DuplicateSequenceNumber):
-		o.err = nil
-		if s.producer != nil {
-			s.sequences[o.partition] = (s.sequences[o.partition] + int32(len(o.lines))) & math.MaxInt32
-		}
-	case isAboutProducer(o.err) && o.isUncertain:
-		o.err = errUnanswered
-	case logread.IsTemporary(o.err):
-		return false
-	}
-	return true
-}
-
-// attempt sends one request to each leader, and sets the error of each batch.
-func (s *sender) attempt(ctx context.Context, pending []*outgoing) {
-	byLeader := map[int32][]*outgoing{}
-	for _, o := range pending {
-		o.err = kerr.LeaderNotAvailable
-		if int(o.partition) >= len(s.metadata.Partitions) {
-			o.err = logread.Permanent(fmt.Errorf("the topic no longer has partition %d", o.partition))
-		} else if leader := s.metadata.Partitions[o.partition].Leader; leader >= 0 {
-			byLeader[leader] = append(byLeader[leader], o)
-		}
-	}
-	var requests sync.WaitGroup
-	for leader, batches := range byLeader {
-		requests.Go(func() { s.request(ctx, leader, batches) })
-	}
-	requests.Wait()
-}
-
-func (s *sender) request(ctx context.Context, leader int32, batches []*outgoing) {
-	t := kmsg.ProduceRequestTopic{Topic: s.topic, TopicID: s.metadata.TopicID}
-	for _, o := range batches {
-		t.Partitions = append(t.Partitions, kmsg.ProduceRequestTopicPartition{Partition: o.partition, Records: o.batch})
-	}
-	req := kmsg.NewPtrProduceRequest()
-	req.Topics = []kmsg.ProduceRequestTopic{t}
-	resp, err := req.RequestWith(ctx, s.cl.Broker(int(leader)))
-	results := map[int32]error{}
-	for i := 0; err == nil && i < len(resp.Topics); i++ {
-		for _, p := range resp.Topics[i].Partitions {
-			results[p.Partition] = kerr.ErrorForCode(p.ErrorCode)
-		}
-	}
-	for _, o := range batches {
-		if o.err = err; err == nil && s.acks != "0" {
-			o.err = admin.ResultOf(results, o.partition)
-		}
-		wasNotAppended := errors.Is(o.err, kerr.UnknownTopicID) || errors.Is(o.err, kerr.UnknownTopicOrPartition) || errors.Is(o.err, kerr.NotEnoughReplicas)
-		o.isUncertain = o.isUncertain || o.err != nil && logread.IsTemporary(o.err) && !wasNotAppended
-	}
 }

@@ -60,6 +60,7 @@ type Writer struct {
 	rules      *topicRules // nil until they are needed
 	roundBytes int         // shrinks while brokers refuse batches
 	tried      int         // number of the last line that was tried
+	used       chan []line // for Input.used
 	gathered   []line      // its memory is reused
 	outcome    Outcome
 }
@@ -87,6 +88,8 @@ func (w *Writer) Run(ctx context.Context, cl *kgo.Client, input Input) Outcome {
 		w.loadRules(ctx)
 	}
 	input.limit = sync.OnceValue(func() Limit { return w.lineLimit(reading, input.isJSON) })
+	w.used = make(chan []line, 2*readAhead)
+	input.used, input.memory = w.used, new(slabs)
 	var unread int
 	var readErr error
 	groups := make(chan []line, readAhead)
@@ -97,6 +100,7 @@ func (w *Writer) Run(ctx context.Context, cl *kgo.Client, input Input) Outcome {
 	for group := range groups {
 		if w.outcome.Stopped == nil {
 			w.outcome.Stopped = w.write(sending, w.gather(group, groups))
+			input.memory.finished.Store(int64(w.tried))
 		} else if len(group) > 0 {
 			w.outcome.Next = w.tried + 1
 		}
@@ -113,10 +117,10 @@ func (w *Writer) Run(ctx context.Context, cl *kgo.Client, input Input) Outcome {
 }
 
 // gather adds the groups that have been read, or are read within w.Linger, until they fill a round.
-func (w *Writer) gather(lines []line, groups <-chan []line) []line {
+func (w *Writer) gather(first []line, groups <-chan []line) []line {
 	linger := time.After(w.Linger)
 	clear(w.gathered)
-	lines = append(w.gathered[:0], lines...)
+	lines := w.take(w.gathered[:0], first)
 	for size := sizeOf(lines); size < w.BatchBytes && !w.Sync; {
 		more, open := []line(nil), false
 		if len(groups) > 0 {
@@ -130,9 +134,19 @@ func (w *Writer) gather(lines []line, groups <-chan []line) []line {
 		if !open {
 			break
 		}
-		lines, size = append(lines, more...), size+sizeOf(more)
+		size += sizeOf(more)
+		lines = w.take(lines, more)
 	}
 	w.gathered = lines
+	return lines
+}
+
+// take appends a group, and gives its memory back to the reader.
+func (w *Writer) take(lines, group []line) []line {
+	lines = append(lines, group...)
+	if clear(group); group != nil && len(w.used) < cap(w.used) {
+		w.used <- group[:0]
+	}
 	return lines
 }
 
