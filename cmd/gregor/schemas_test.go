@@ -109,6 +109,28 @@ func TestSchemaCommands(t *testing.T) {
 	})
 }
 
+func TestASchemaGivesCellsTheirTypes(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		c := rig.Start(t, rig.Options{Nodes: 1, SchemaRegistry: true})
+		s := commandRunner{t, &dial.Connection{Brokers: []string{c.Addr(1)}, Dialer: &conn.Dialer{Timeout: dial.Timeout, Connect: c.Dial}}}
+		s.run(`{"type":"long"}`, "schema register id - --type avro", "registered")
+		for format, text := range map[string]string{
+			"avro": `{"type":"record","name":"R","fields":[{"name":"id","type":"int"},{"name":"zip","type":"string"},` +
+				`{"name":"paid","type":"boolean"},{"name":"n","type":["null","double"]}]}`,
+			"json":     `{"type":"object","properties":{"id":{"type":"integer"},"zip":{"type":"string"},"paid":{"type":"boolean"},"n":{"type":"number"}}}`,
+			"protobuf": "syntax = \"proto3\"; // with bare CRs\rmessage R {\r int32 id = 1; string zip = 2; bool paid = 3; optional double n = 4; }\r",
+		} {
+			c.CreateTopic(format, nil, []int32{1})
+			s.run(text, "schema register "+format+" - --type "+format, "registered")
+			s.run("id,zip,paid,n\n7,123,TRUE,\n8,1,no,\n", "produce "+format+" --input csv --key-field id --key-schema id --schema "+format, "1 record written", "line 3", "error: ")
+			s.run(`{"id":9,"zip":"1","paid":true,"n":1}`, "produce "+format+" --key-field id --key-schema id --schema "+format, "1 record written")
+			if out := s.run("", "consume "+format+" --decode --key 7 -k =", `7={"id":7,"zip":"123","paid":true`); strings.Count(out, "\n") != 1 {
+				t.Errorf("--key 7 prints %s", out)
+			}
+		}
+	})
+}
+
 func TestOnlyTheClustersRegistryGetsItsLogin(t *testing.T) {
 	c := rig.StartOnSockets(t, rig.Options{Nodes: 1, TLS: true, SchemaRegistry: true, Users: []cluster.User{{Name: "ann", Password: "secret", Super: true}}})
 	other := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

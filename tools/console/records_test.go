@@ -137,7 +137,7 @@ func testRecordPositions(t *testing.T, c *gregortest.Cluster, cl *kgo.Client) {
 	b := open(t, c, "")
 	b.records("/topics/plain/records").has("No records", "gregor produce plain")
 	writeRecords(t, cl, "plain", numberedRecords(120, 3)...)
-	first := b.records("/topics/plain/records").hasValues(counting(119, 70)...).has("gregor consume plain --from -50").lacks("Newer")
+	first := b.records("/topics/plain/records").hasValues(counting(119, 70)...).has("gregor consume plain --committed=false --from -50").lacks("Newer")
 	writeRecords(t, cl, "plain", &kgo.Record{Value: []byte("120")}) // it must not shift the pages
 	last := first.follow("Older").hasValues(counting(69, 20)...).has("--from 2020-01-01T00:00:20Z").follow("Older").hasValues(counting(19, 0)...).lacks("Older")
 	last.follow("Newer").hasValues(counting(69, 20)...).follow("Newer").hasValues(counting(119, 70)...).follow("Newer").hasValues("120")
@@ -221,7 +221,7 @@ func testRecordsOfTransactions(t *testing.T, c *gregortest.Cluster, _ *kgo.Clien
 	}
 	b.records("/topics/txn/records").hasValues(aborted...).follow("303").has("Transaction aborted").click("Send again").has("is aborted")
 	b.records("/topics/txn/records/0/2").has("kept").lacks("Transaction")
-	b.records("/topics/txn/records?committed=on").hasValues("kept").has("--committed").lacks("Older")
+	b.records("/topics/txn/records?committed=on").hasValues("kept").has("gregor consume").lacks("Older", "--committed")
 	write(kgo.StringRecord("open"))
 	b.records("/topics/txn/records?from=303").hasValues("aborted 299", "undecided open")
 	_, table := b.download("/topics/txn/records/export?format=csv")

@@ -3,6 +3,7 @@ package commands
 import (
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -116,4 +117,36 @@ func TestATombstoneReachesItsKey(t *testing.T) {
 	p.proxy.Inject(faultproxy.Fault{Key: kmsg.Fetch, Error: kerr.TopicAuthorizationFailed})
 	p.runWithInput("key1:NULL\n", "produce crc32"+keyed).want(1, `0 records`, `stopped before line 1.*lacks READ.*--partitioner`)
 	p.runWithInput("key1:NULL\n", "produce crc32 --partitioner crc32"+keyed).want(0, `1 record`, `not checked whether the topic has the keys`)
+}
+
+// The proxy replaces the answers of requests that the broker has executed.
+func TestProduceWritesEachLineOnceThroughFaults(t *testing.T) {
+	t.Parallel()
+	p := startProxied(t, rig.Options{Nodes: 3, Topics: []rig.Topic{{Name: "t", Partitions: 5}}})
+	var input strings.Builder
+	const lines = 60_000
+	for i := range lines {
+		fmt.Fprintf(&input, "%d:%060d\n", i%7, i)
+	}
+	p.proxy.Inject(faultproxy.Fault{Key: kmsg.Produce, Skip: 2, Times: 5, Error: kerr.RequestTimedOut})
+	p.runWithInput(input.String(), "produce t -k : --compression lz4").want(0, `60000 records`, ``)
+	p.proxy.Inject(faultproxy.Fault{Key: kmsg.Produce, Times: 2, Drop: true})
+	p.runWithInput(fmt.Sprintf("0:%060d\n", lines), "produce t -k :").want(0, `1 record`, ``)
+	last, printed := map[string]string{}, strings.Fields(p.run("consume t -k :").want(0, ``, `^$`).stdout)
+	for _, line := range printed {
+		key, value, _ := strings.Cut(line, ":")
+		if value <= last[key] || len(printed) != lines+1 {
+			t.Fatalf("%s follows %s, among %d records", line, last[key], len(printed))
+		}
+		last[key] = value
+	}
+
+	p.proxy.Inject(faultproxy.Fault{Key: kmsg.Produce, Times: 1, Error: kerr.UnknownProducerID})
+	p.runWithInput("x", "produce t").want(0, `1 record written`, `^$`)
+	var answers atomic.Int32
+	p.proxy.Inject(faultproxy.Fault{Key: kmsg.Produce, Change: func(_ kmsg.Request, resp kmsg.Response) {
+		code := map[bool]int16{true: kerr.RequestTimedOut.Code, false: kerr.UnknownProducerID.Code}[answers.Add(1) == 1]
+		resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode = code
+	}})
+	p.runWithInput("x", "produce t").want(1, `0 records written`, `may be missing: line 1\n.*forgotten this producer`)
 }
