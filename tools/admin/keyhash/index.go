@@ -1,0 +1,75 @@
+package keyhash
+
+import (
+	"context"
+	"fmt"
+	"hash/maphash"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregorbroker/gregor/tools/admin/record"
+)
+
+// maxIndexedKeys keeps the memory of an Index below about 1 GB.
+const maxIndexedKeys = 20_000_000
+
+// Index has the partitions in which each key of a topic has a value. It stores digests, of which two collide with a chance
+// of 1 in 10^12 for each lookup. Only one goroutine may use it.
+type Index struct {
+	seed  maphash.Seed
+	first map[uint64]int32
+	more  map[uint64][]int32 // for the few keys that are in several partitions
+}
+
+// ReadIndex reads a whole topic. It needs READ on the topic.
+func ReadIndex(ctx context.Context, cl *kgo.Client, topic string) (*Index, error) {
+	s, err := newScanner(ctx, cl, topic)
+	if err != nil {
+		return nil, err
+	}
+	logs, err := s.logsWithRecords(ctx)
+	if err != nil {
+		return nil, err
+	}
+	x := &Index{seed: maphash.MakeSeed(), first: map[uint64]int32{}, more: map[uint64][]int32{}}
+	return x, s.scan(ctx, logs, scanBytes, func(r *record.Record) error {
+		if r.Key != nil {
+			x.Set(r.Key, r.Partition, r.Value != nil)
+		}
+		if len(x.first) > maxIndexedKeys {
+			return fmt.Errorf("the topic has more than %d million keys", maxIndexedKeys/1_000_000)
+		}
+		return nil
+	})
+}
+
+// Partitions appends those in which a key has a value.
+func (x *Index) Partitions(list []int32, key []byte) []int32 {
+	digest := maphash.Bytes(x.seed, key)
+	if first, isKnown := x.first[digest]; isKnown {
+		return append(append(list, first), x.more[digest]...)
+	}
+	return list
+}
+
+// Set records a value or a tombstone.
+func (x *Index) Set(key []byte, partition int32, hasValue bool) {
+	digest := maphash.Bytes(x.seed, key)
+	first, isKnown := x.first[digest]
+	more := x.more[digest]
+	switch {
+	case hasValue && !isKnown:
+		x.first[digest] = partition
+	case hasValue && partition != first && !slices.Contains(more, partition):
+		x.more[digest] = append(more, partition)
+	case hasValue || !isKnown:
+	case partition == first && len(more) == 0:
+		delete(x.first, digest)
+		delete(x.more, digest)
+	case partition == first:
+		x.first[digest], x.more[digest] = more[0], more[1:]
+	case len(more) > 0:
+		x.more[digest] = slices.DeleteFunc(more, func(p int32) bool { return p == partition })
+	}
+}
