@@ -37,6 +37,9 @@ func DeleteTopics(e *Env, req *kmsg.DeleteTopicsRequest) (Decision, error) {
 	}
 	for _, t := range w.resolve(names, topicIDs) {
 		err := cmp.Or(e.deleted().checkProtection(t.Name), e.checkRemoteMetadataDeletion(t.Name))
+		if err == nil && extensions.MustKeepTag.In(&req.UnknownTags) {
+			err = e.deleted().checkReturn(t)
+		}
 		if err == nil {
 			err = e.charge(len(t.Partitions))
 		}

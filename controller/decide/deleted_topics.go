@@ -62,6 +62,28 @@ func (e deletedTopics) keepDeleted(d *Decision, t *image.Topic, purge bool) bool
 	return keeps
 }
 
+// checkReturn rejects a topic that could not return after its deletion. A client cannot read the settings of a dedicated controller.
+func (e deletedTopics) checkReturn(t *image.Topic) *Error {
+	if e.undeleteMs() < extensions.MinKeptMs {
+		return errorf(kerr.PolicyViolation, "The topic would not be kept for long enough: set %s to at least %d.",
+			prop.GregorTopicUndeleteMs.Name(), extensions.MinKeptMs)
+	}
+	if err := e.checkAllRunGregor(); err != nil {
+		return err
+	}
+	if !e.keepDeleted(&Decision{}, t, false) {
+		return errorf(kerr.PolicyViolation, "The topic would not be kept, because it is internal or has more than %d partitions.", maxReturningPartitions)
+	}
+	return nil
+}
+
+func (e deletedTopics) checkAllRunGregor() *Error {
+	if id := max(e.Image.Cluster.WithoutUndelete(), apacheKafkaVoter(e.Env)); id != ids.NoNode {
+		return errorf(kerr.PolicyViolation, "Node %d is Apache Kafka, where a deleted topic cannot return: restart it with gregor, or unregister it.", id)
+	}
+	return nil
+}
+
 // undeleteMs returns gregor.topic.undelete.ms.
 func (e deletedTopics) undeleteMs() int64 {
 	if ms, err := strconv.ParseInt(e.ownDynamicValue(prop.GregorTopicUndeleteMs.Name()), 10, 64); err == nil {

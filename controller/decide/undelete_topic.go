@@ -56,8 +56,8 @@ func (e deletedTopics) undeleteTopic(d *Decision, tags *kmsg.Tags, result *kmsg.
 	if t == nil || t.LeaderEpoch != u.LeaderEpoch || len(u.Sources) != t.Partitions {
 		return errorf(kerr.UnknownTopicID, "The deleted topic %s has returned or was given up, or this controller has lost it while it ran Apache Kafka.", u.ID)
 	}
-	if id := max(e.Image.Cluster.WithoutUndelete(), apacheKafkaVoter(e.Env)); id != ids.NoNode {
-		return errorf(kerr.PolicyViolation, "Node %d is Apache Kafka, where a deleted topic cannot return: restart it with gregor, or unregister it.", id)
+	if err := e.checkAllRunGregor(); err != nil {
+		return err
 	}
 	settings, partitions := t.Settings(), make([]image.DeletedPartition, t.Partitions)
 	if name != t.Name && isTiered(settings) {

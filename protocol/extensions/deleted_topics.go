@@ -11,6 +11,12 @@ import (
 // PurgeTag in DeleteTopics asks to keep no data.
 var PurgeTag = Tag[Purge]{1_000_061, encodePurge, decodePurge}
 
+// MustKeepTag in DeleteTopics rejects the deletion of a topic that could not return for at least MinKeptMs.
+const MustKeepTag Flag = 1_000_064
+
+// MinKeptMs is the time in which a person can repeat a rename that was interrupted.
+const MinKeptMs = 5 * 60_000
+
 // Purge says which topics a request means. The zero value means topics that exist.
 type Purge struct {
 	// Deleted means that the request's ids name topics that are deleted already, and have this LeaderEpoch.

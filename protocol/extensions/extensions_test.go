@@ -233,7 +233,8 @@ func TestPayloadsKeepTheirBytes(t *testing.T) {
 			t.Errorf("tag %d was read from another number", p.number)
 		}
 	}
-	if LetterTag != 1000003 || occupiedTag != 1000007 || OtherHistoryTag != 1000012 || AllConfigsTag != 1000091 {
+	if LetterTag != 1000003 || occupiedTag != 1000007 || OtherHistoryTag != 1000012 || AllConfigsTag != 1000091 ||
+		MustKeepTag != 1000064 {
 		t.Error("a flag has changed its number")
 	}
 }
