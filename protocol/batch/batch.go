@@ -260,11 +260,14 @@ func (v View) SetTimestamps(t TimestampType, maxTimestamp int64) {
 }
 
 // ClearProducer makes the batch one without a producer id and outside any transaction, and updates the CRC.
-func (v View) ClearProducer() {
+func (v View) ClearProducer() { v.SetProducer(Producer{NoProducerID, NoProducerEpoch, NoSequence}) }
+
+// SetProducer gives the batch to an idempotent producer, outside any transaction, and updates the CRC.
+func (v View) SetProducer(p Producer) {
 	binary.BigEndian.PutUint16(v[atAttributes:], v.Attributes()&^txnBit)
-	for i := atProducerID; i < atCount; i++ {
-		v[i] = 0xff // the id, the epoch and the sequence are -1
-	}
+	binary.BigEndian.PutUint64(v[atProducerID:], uint64(p.ID))
+	binary.BigEndian.PutUint16(v[atProducerEpoch:], uint16(p.Epoch))
+	binary.BigEndian.PutUint32(v[atBaseSequence:], uint32(p.Sequence))
 	v.setCRC()
 }
 

@@ -45,7 +45,7 @@ func (c *candidate) lookUp(f Filter) (*Version, error) {
 }
 
 func (c *candidate) search(f Filter) (*Version, error) {
-	s, id := c.state, schemas.ID{GUID: c.guid(), IsGUID: true}
+	s, id := c.state, schemas.ID{GUID: c.ComputeGUID(), IsGUID: true}
 	likely := cmp.Or(s.InSubject(id, c.Subject, Live), s.InSubject(id, c.Subject, f))
 	if c.Version != 0 {
 		likely = s.find(c.Subject, c.Version, f)

@@ -176,7 +176,7 @@ func (s *State) applyVersion(key *recordKey, r Record) error {
 	if v.Format == schemas.Avro {
 		v.Format = ""
 	}
-	v.GUID = v.guid()
+	v.GUID = v.ComputeGUID()
 	s.put(v)
 	return nil
 }

@@ -150,7 +150,7 @@ func (c *candidate) nextVersion() (*Version, error) {
 	if c.Version != 0 || c.Metadata.property(versionProperty) != "" {
 		c.Metadata = c.Metadata.overriddenBy(&Metadata{Properties: map[string]scalar{versionProperty: scalar(strconv.Itoa(int(number)))}})
 	}
-	v := &Version{Subject: c.Subject, Number: number, Schema: c.Schema, GUID: c.guid()}
+	v := &Version{Subject: c.Subject, Number: number, Schema: c.Schema, GUID: c.ComputeGUID()}
 	v.ID, err = s.idFor(v)
 	return v, err
 }
@@ -185,7 +185,7 @@ func (s *State) importVersion(r Request) (*Version, []Record, error) {
 	if err = cmp.Or(err, r.RuleSet.check()); err != nil {
 		return nil, nil, err
 	}
-	v := &Version{Subject: r.Subject, Number: r.Version, ID: *r.ID, Schema: c.Schema, GUID: c.guid()}
+	v := &Version{Subject: r.Subject, Number: r.Version, ID: *r.ID, Schema: c.Schema, GUID: c.ComputeGUID()}
 	refusal := c.checkPrinted()
 	if other := s.Holder(schemas.ID{Number: v.ID}, contextOf(v.Subject)); other != nil {
 		if same, err := c.equals(other); !same {

@@ -41,8 +41,8 @@ type Version struct {
 	keys recordKeys
 }
 
-// guid returns the hash by which Confluent's registry names the schema.
-func (s *Schema) guid() [16]byte {
+// ComputeGUID returns the hash by which Confluent's registry names the schema.
+func (s *Schema) ComputeGUID() [16]byte {
 	b := append(make([]byte, 0, 2048), s.Text...)
 	for _, r := range s.References {
 		b = binary.BigEndian.AppendUint32(appendAll(b, r.Name, r.Subject), uint32(r.Version))

@@ -10,19 +10,23 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor/tools/admin"
+	"github.com/gregorbroker/gregor/tools/admin/dial"
 	"github.com/gregorbroker/gregor/tools/admin/topic"
 	"github.com/gregorbroker/gregor/tools/cli/command"
 	"github.com/gregorbroker/gregor/tools/human"
 )
 
 // TopicCommand returns gregor topic.
-func TopicCommand() *cobra.Command {
+func TopicCommand() *cobra.Command { return TopicCommandWith(nil) }
+
+// TopicCommandWith is TopicCommand for a program that already has the connections to other clusters. --to gives their names.
+func TopicCommandWith(targets map[string]dial.Connection) *cobra.Command {
 	var o Options
 	named := func(verb string) cobra.PositionalArgs {
 		return command.Named("name a topic: gregor topic " + verb + " TOPIC ('gregor topic list' shows them)")
 	}
 	complete := Complete(&o, Topics)
-	cmd := command.Group("topic", "List, describe, create, resize and delete topics",
+	cmd := command.Group("topic", "List, describe, create, copy, rename and delete topics",
 		`  gregor topic list -b broker:9092
   gregor topic create orders --partitions 12 --replicas 3 --config retention.ms=7d
   gregor topic describe orders -o json | jq .partitions`,
@@ -40,6 +44,8 @@ func TopicCommand() *cobra.Command {
 		newTopicCreateCommand(&o, named("create")),
 		newTopicGrowCommand(&o, named("add-partitions"), complete),
 		newTopicSetReplicasCommand(&o, complete),
+		newTopicCopyCommand(&o, targets, complete),
+		newTopicRenameCommand(&o, complete),
 		newTopicDeleteCommand(&o, named("delete"), complete),
 		newTopicEmptyCommand(&o, complete),
 		newTopicUndeleteCommand(&o))

@@ -16,9 +16,10 @@ import (
 
 // connections has the links of one goroutine, by broker.
 type connections struct {
-	cl     *kgo.Client
-	dialer *conn.Dialer
-	links  map[int32]*Link
+	cl       *kgo.Client
+	dialer   *conn.Dialer
+	clientID string
+	links    map[int32]*Link
 }
 
 // send returns a response that is valid until the next call.
@@ -28,7 +29,7 @@ func (c *connections) send(ctx context.Context, broker int32, req kmsg.Request) 
 		if err != nil {
 			return nil, err
 		}
-		c.links[broker] = &Link{Dialer: c.dialer, Address: address, ClientID: "gregor-backup"}
+		c.links[broker] = &Link{Dialer: c.dialer, Address: address, ClientID: c.clientID}
 	}
 	resp, err := c.links[broker].Send(ctx, req)
 	if err != nil {

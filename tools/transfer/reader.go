@@ -15,6 +15,7 @@
 package transfer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -47,6 +48,7 @@ type Cursor struct {
 	Leaders   *admin.Leaders
 	Partition int32
 	End       int64 // the offsets in [Next, End) remain
+	MaxBytes  int32 // of the partition in one fetch; 0 means 1 MiB
 	// Err ends the reading of the partition.
 	Err error
 
@@ -69,8 +71,11 @@ type Reader struct {
 
 // NewReader returns a reader with connections of its own.
 func NewReader(cl *kgo.Client, dialer *conn.Dialer, waits *Waits) *Reader {
-	return &Reader{connections: connections{cl, dialer, map[int32]*Link{}}, waits: waits}
+	return &Reader{connections: connections{cl, dialer, "gregor-backup", map[int32]*Link{}}, waits: waits}
 }
+
+// SetClientID replaces the client id gregor-backup. It must be called before Read.
+func (r *Reader) SetClientID(id string) { r.clientID = id }
 
 // Close closes the connections.
 func (r *Reader) Close() { r.close() }
@@ -84,7 +89,7 @@ func (r *Reader) Read(ctx context.Context, cursors []*Cursor, store Store) {
 	askLeaders(ctx, cursors, r.waits, isDone, func(leader int32, cursors []*Cursor, positions []logread.Position) []error {
 		for i, c := range cursors {
 			at := &positions[i]
-			at.Offset, at.MaxBytes, at.LastEpoch = c.BeginFetch(at.LeaderEpoch, time.Now()), partitionBytes, new(c.LastEpoch)
+			at.Offset, at.MaxBytes, at.LastEpoch = c.BeginFetch(at.LeaderEpoch, time.Now()), cmp.Or(c.MaxBytes, partitionBytes), new(c.LastEpoch)
 			if c.Compare && c.IsByName() { // room for a large batch after the compared one
 				at.MaxBytes = responseBytes
 			}

@@ -1,0 +1,74 @@
+package topiccopy
+
+import (
+	"cmp"
+	"context"
+	"math"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/protocol/batch"
+	"github.com/gregorbroker/gregor/tools/admin"
+	"github.com/gregorbroker/gregor/tools/human"
+	"github.com/gregorbroker/gregor/tools/transfer"
+	"github.com/gregorbroker/gregor/tools/transfer/continuity"
+)
+
+// selection describes the records to copy. Timestamps need not grow with the offsets, so each record's time is checked.
+type selection struct {
+	ranges          []admin.OffsetRange // by partition
+	fromMs, untilMs int64               // the second is excluded
+}
+
+func selectRecords(ctx context.Context, o Options, source *kmsg.MetadataResponseTopic) (selection, error) {
+	s := selection{fromMs: math.MinInt64, untilMs: math.MaxInt64}
+	if !o.From.Time.IsZero() {
+		s.fromMs = o.From.Time.UnixMilli()
+	}
+	if !o.Until.Time.IsZero() {
+		s.untilMs = o.Until.Time.UnixMilli()
+	}
+	if s.untilMs < s.fromMs || o.From.Offset != nil && o.Until.Offset != nil && *o.Until.Offset < *o.From.Offset {
+		return s, human.Usage("--until is before --from")
+	}
+	topics := admin.Topics{o.Source.Topic: source}
+	partitions := topics.Partitions(o.Source.Topic)
+	found := o.From.Resolve(ctx, o.Source.Client, topics, partitions)
+	for _, tp := range partitions {
+		r := found[tp]
+		if r.Err != nil {
+			return s, admin.PartitionError(tp, r.Err)
+		}
+		if o.Until.Earliest {
+			r.End = r.Start
+		}
+		end := min(*cmp.Or(o.Until.Offset, &r.End), r.End)
+		s.ranges = append(s.ranges, admin.OffsetRange{Start: min(max(r.At, r.Start), end), End: end})
+	}
+	return s, nil
+}
+
+func (s *selection) offsets() (total int64) {
+	for _, r := range s.ranges {
+		total += r.End - r.Start
+	}
+	return total
+}
+
+func (s *selection) hasTimes() bool { return s.fromMs != math.MinInt64 || s.untilMs != math.MaxInt64 }
+
+func (s *selection) has(partition int32, r *batch.Record) bool {
+	offsets := s.ranges[partition]
+	return int64(r.Offset) >= offsets.Start && int64(r.Offset) < offsets.End && r.Timestamp >= s.fromMs && !s.isTooNew(r)
+}
+
+func (s *selection) isTooNew(r *batch.Record) bool {
+	return r.Timestamp >= s.untilMs && s.untilMs != math.MaxInt64
+}
+
+func (s *selection) cursors(source *admin.Leaders, partitions []int32) (list []*transfer.Cursor) {
+	for _, p := range partitions {
+		list = append(list, &transfer.Cursor{Leaders: source, Partition: p, Cursor: continuity.At(s.ranges[p].Start), End: s.ranges[p].End})
+	}
+	return list
+}
