@@ -27,6 +27,7 @@ import (
 	"github.com/gregorbroker/gregor/tools/admin/moves"
 	"github.com/gregorbroker/gregor/tools/admin/quorum"
 	"github.com/gregorbroker/gregor/tools/admin/quota"
+	"github.com/gregorbroker/gregor/tools/admin/rename"
 	"github.com/gregorbroker/gregor/tools/admin/schema"
 	"github.com/gregorbroker/gregor/tools/admin/share"
 	"github.com/gregorbroker/gregor/tools/admin/tiered"
@@ -43,6 +44,7 @@ import (
 	"github.com/gregorbroker/gregor/tools/transfer/backup"
 	"github.com/gregorbroker/gregor/tools/transfer/mirror"
 	"github.com/gregorbroker/gregor/tools/transfer/restore"
+	"github.com/gregorbroker/gregor/tools/transfer/topiccopy"
 )
 
 // jsonCommands are the clients that print JSON, with arguments. If a command prints a Go type, its fields
@@ -92,6 +94,8 @@ var jsonCommands = []struct {
 	{"share list", "", share.Report{}},
 	{"topic create", "new", nil},
 	{"topic add-partitions", "trimmed --to 2", nil},
+	{"topic copy", "new copied", topiccopy.Result{}},
+	{"topic rename", "copied renamed", rename.Result{}},
 	{"topic empty", "new", topic.Emptied{}},
 	{"topic delete", "codecs", nil},
 	{"topic undelete", "codecs --accept-loss", topic.Undeletion{}},

@@ -40,7 +40,7 @@ func (j *job) check(ctx context.Context, t *kmsg.MetadataResponseTopic) error {
 		return fmt.Errorf("%s has more than %d partitions: use 'gregor topic copy'", j.Old, extensions.MaxReturningPartitions)
 	}
 	// The check of the traffic may wait, so the state of the partitions is read after it.
-	checks := []func(context.Context) error{j.checkRights, j.checkBrokers, j.checkSettings, j.checkNewName,
+	checks := []func(context.Context) error{j.checkBrokers, j.checkSettings, j.checkNewName,
 		j.checkPartitions, j.checkDisks, j.checkGroups, j.checkTraffic}
 	if j.Execute {
 		checks = append(checks, j.checkGroups, j.checkPartitions)

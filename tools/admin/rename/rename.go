@@ -57,6 +57,9 @@ type job struct {
 // Run plans or executes a rename. It also finishes one that was interrupted.
 func Run(ctx context.Context, cl *kgo.Client, o Options) (*Result, error) {
 	j := &job{o, cl, Result{Topic: o.Old, As: o.New, Result: human.Result(!o.Execute, ResultRenamed), Notes: []string{}}}
+	if err := j.checkRights(ctx); err != nil {
+		return nil, err
+	}
 	existing, err := j.choose(ctx)
 	if err != nil {
 		return nil, err

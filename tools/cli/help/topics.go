@@ -22,7 +22,7 @@ func changesTopic() *cobra.Command {
   --execute  makes the change, and asks no question
 Without either, these commands only print their plan: backup, backup prune, restore,
 cluster balance, drain and elect-leaders, group reset, mirror promote and demote,
-quorum recover, topic empty, set-replicas and undelete.
+quorum recover, topic empty, rename, set-replicas and undelete.
 The others make the change. One that destroys data asks first, if you have typed it
 at a terminal. Without a yes within a minute, it changes nothing and exits with status 1.
 A prompt for a password has the same limit.

@@ -100,7 +100,9 @@ type job struct {
 // Run copies a topic, or continues an interrupted copy.
 func Run(ctx context.Context, o Options) (*Result, error) {
 	j := &job{Options: o, result: Result{Source: o.Source.Topic, Target: o.Target.Topic, Subjects: []string{}, Notes: []string{}}}
-	if err := j.plan(ctx); err != nil {
+	if err := j.plan(ctx); ctx.Err() != nil {
+		return nil, errors.New("the copy was interrupted before it wrote a record: repeat the command")
+	} else if err != nil {
 		return nil, err
 	}
 	j.result.Result = human.Result(o.DryRun, "copied")
@@ -135,6 +137,9 @@ func (j *job) plan(ctx context.Context) error {
 		return err
 	}
 	if j.selection, err = selectRecords(ctx, j.Options, &source); err != nil {
+		return err
+	}
+	if err := j.checkRetention(ctx, &source); err != nil {
 		return err
 	}
 	if j.Partitioner == "" && j.target.partitions != int32(len(source.Partitions)) {

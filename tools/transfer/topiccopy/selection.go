@@ -3,11 +3,15 @@ package topiccopy
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"math"
+	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/protocol/batch"
+	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/tools/admin"
 	"github.com/gregorbroker/gregor/tools/human"
 	"github.com/gregorbroker/gregor/tools/transfer"
@@ -46,6 +50,31 @@ func selectRecords(ctx context.Context, o Options, source *kmsg.MetadataResponse
 		s.ranges = append(s.ranges, admin.OffsetRange{Start: min(max(r.At, r.Start), end), End: end})
 	}
 	return s, nil
+}
+
+// checkRetention rejects records that only the target would delete. gregor keeps a record with an old timestamp for the retention
+// after its arrival, and Apache Kafka does not.
+func (j *job) checkRetention(ctx context.Context, source *kmsg.MetadataResponseTopic) error {
+	t, key, policyKey := &j.target, prop.RetentionMs.Name(), prop.CleanupPolicy.Name()
+	retentionMs, policy := number(t.final, t.defaults, key), cmp.Or(t.final[policyKey], t.defaults[policyKey])
+	oldestMs := time.Now().UnixMilli() - retentionMs
+	if t.isGregor || j.Settings[key] != "" || retentionMs <= 0 || !strings.Contains(policy, "delete") || oldestMs <= max(j.selection.fromMs, 0) {
+		return nil
+	}
+	if isGregor, err := runsGregor(ctx, j.Source.Client); err != nil || !isGregor {
+		return err
+	}
+	topics := admin.Topics{j.Source.Topic: source}
+	for tp, r := range (admin.Position{Time: time.UnixMilli(oldestMs)}).Resolve(ctx, j.Source.Client, topics, topics.Partitions(j.Source.Topic)) {
+		if r.Err != nil {
+			return admin.PartitionError(tp, r.Err)
+		}
+		if selected := j.selection.ranges[tp.Partition]; min(r.At, selected.End) > selected.Start {
+			return fmt.Errorf("%s has records that are older than %s=%d, and Apache Kafka would delete their copies at once: "+
+				"add --config %[2]s=-1 to keep them, or --config %[2]s=%[3]d to accept that", j.Source.Topic, key, retentionMs)
+		}
+	}
+	return nil
 }
 
 func (s *selection) offsets() (total int64) {

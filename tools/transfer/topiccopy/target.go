@@ -11,6 +11,7 @@ import (
 	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/protocol/batch"
@@ -29,6 +30,7 @@ type target struct {
 	leaders    *admin.Leaders // nil until the topic exists
 	partitions int32
 	replicas   int16
+	isGregor   bool
 
 	defaults, final map[string]string
 	provisional     map[string]string // of an existing topic, its own settings
@@ -112,14 +114,13 @@ func (j *job) chooseSettings(ctx context.Context, source transfer.Settings, meta
 	if err := t.readDefaults(ctx); err != nil {
 		return err
 	}
-	isGregor, err := t.runsGregor(ctx, cluster)
-	if err != nil {
+	if t.isGregor, err = runsGregor(ctx, t.Client); err != nil {
 		return err
 	}
 	for _, hasStore := range []bool{true, false} {
 		t.final, j.result.Notes = transfer.Destination{HasStore: hasStore, Defaults: t.defaults}.Translate(source)
 		j.result.Notes = append([]string{}, j.result.Notes...)
-		j.fitSettings(isGregor, int64(len(metadata.Partitions)))
+		j.fitSettings(int64(len(metadata.Partitions)))
 		maps.Copy(t.final, j.Settings)
 		if err = t.validateFinal(ctx); !errors.Is(err, kerr.InvalidConfig) {
 			break
@@ -146,10 +147,11 @@ func (t *target) readDefaults(ctx context.Context) error {
 	return err
 }
 
-func (t *target) runsGregor(ctx context.Context, cluster admin.Cluster) (bool, error) {
-	var failed error
+// runsGregor asks the first broker that answers.
+func runsGregor(ctx context.Context, cl *kgo.Client) (bool, error) {
+	cluster, failed := admin.Brokers(ctx, cl)
 	for _, id := range cluster.IDs() {
-		versions, err := admin.Versions(ctx, t.Client.Broker(int(id)), extensions.GregorPeer)
+		versions, err := admin.Versions(ctx, cl.Broker(int(id)), extensions.GregorPeer)
 		if failed = err; err == nil {
 			return extensions.Supports(extensions.PeerOf(versions), extensions.GregorPeer), nil
 		}
@@ -158,10 +160,10 @@ func (t *target) runsGregor(ctx context.Context, cluster admin.Cluster) (bool, e
 }
 
 // fitSettings changes the settings with which the target would lose records, or accept none.
-func (j *job) fitSettings(isGregor bool, sourcePartitions int64) {
+func (j *job) fitSettings(sourcePartitions int64) {
 	t := &j.target
 	for _, key := range slices.Sorted(maps.Keys(t.final)) {
-		if _, exists := t.defaults[key]; !exists && !isGregor && len(t.defaults) > 0 {
+		if _, exists := t.defaults[key]; !exists && !t.isGregor && len(t.defaults) > 0 {
 			delete(t.final, key)
 			j.note("%s is dropped, because the target's brokers have no such setting.", key)
 		}
@@ -172,7 +174,7 @@ func (j *job) fitSettings(isGregor bool, sourcePartitions int64) {
 		j.note("%s becomes %s, because it applies to each partition, and the copy has fewer.", bytesKey, t.final[bytesKey])
 	}
 	inSyncKey := prop.MinInsyncReplicas.Name()
-	if !isGregor && number(t.final, t.defaults, inSyncKey) > int64(t.replicas) { // Kafka before 4 would reject every write
+	if !t.isGregor && number(t.final, t.defaults, inSyncKey) > int64(t.replicas) { // Kafka before 4 would reject every write
 		t.final[inSyncKey] = fmt.Sprint(t.replicas)
 		j.note("%s becomes %d, because the copy has no more replicas.", inSyncKey, t.replicas)
 	}
