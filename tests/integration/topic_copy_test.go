@@ -445,6 +445,28 @@ func TestCopyContinuesAfterTheSourceHasLostRecords(t *testing.T) {
 	})
 }
 
+func TestCopyKeepsAKeyThatIsCompactedMeanwhile(t *testing.T) {
+	for _, flags := range []string{"", "--partitioner crc32"} {
+		t.Run(flags, func(t *testing.T) {
+			rig.Run(t, func(t *testing.T) {
+				s, other := startSites(t, withCompactedT(), rig.Options{})
+				s.write(s.Client, "a1 b1")
+				var isCreated atomic.Bool
+				other.beforeWrite = func() { // the copy has chosen its end, and has read nothing
+					if found, err := admin.DescribeTopics(other.Ctx, other.Client, nil); err == nil && found["t"] != nil && !isCreated.Swap(true) {
+						s.write(s.Client, "a2")
+						s.compact("a1")
+					}
+				}
+				s.topic("copy t t --to other --config min.compaction.lag.ms=1d "+flags, 0, "copied")
+				if got := other.values("t"); !strings.HasPrefix(got, "b1 a2") {
+					t.Errorf("the copy has %s", got)
+				}
+			})
+		})
+	}
+}
+
 func TestCopyToFewerPartitionsOrdersAKeyByTime(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
 		s, _ := startSites(t, rig.Options{}, rig.Options{})

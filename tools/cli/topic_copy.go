@@ -237,8 +237,10 @@ func (f *copyFlags) openRegistry(ctx context.Context, c connector, cl *kgo.Clien
 	registry, err := schema.Open(ctx, way, cl)
 	if errors.Is(err, schema.ErrNoRegistry) {
 		return nil, nil
+	} else if err != nil {
+		return nil, fmt.Errorf("%w\nWith --no-schemas, the copy needs no registry", err)
 	}
-	return registry, err
+	return registry, nil
 }
 
 // copyProgress shows a bar on a terminal, and otherwise prints lines.

@@ -87,12 +87,13 @@ type Result struct {
 // job is the state of one call of Run.
 type job struct {
 	Options
-	result    Result
-	source    *admin.Leaders
-	selection selection
-	placement placement
-	target    target
-	schemas   *schema.Copier // nil if the ids stay as they are
+	result      Result
+	source      *admin.Leaders
+	isCompacted bool // the source
+	selection   selection
+	placement   placement
+	target      target
+	schemas     *schema.Copier // nil if the ids stay as they are
 
 	done, unknownIDs, removed atomic.Int64
 }
@@ -164,7 +165,7 @@ func (j *job) copySubjects(ctx context.Context) error {
 	}
 	c := &schema.Copier{Source: from, Target: to, From: j.Source.Topic, To: j.Target.Topic, DryRun: j.DryRun}
 	if err := c.Start(ctx); err != nil {
-		return err
+		return withSchemaHint(err)
 	}
 	j.result.Subjects = c.Subjects()
 	if keepsIDs := from == to && (from != nil || j.Source.Client == j.Target.Client); !keepsIDs {
@@ -173,11 +174,19 @@ func (j *job) copySubjects(ctx context.Context) error {
 	return nil
 }
 
+func withSchemaHint(err error) error {
+	if schema.IsUnavailable(err) {
+		return fmt.Errorf("%w\nWith --no-schemas, the copy needs no registry, and leaves the ids in the records unchanged", err)
+	}
+	return err
+}
+
 func (j *job) copyRecords(ctx context.Context) error {
 	producerID, err := j.target.newProducerID(ctx)
 	if err != nil {
 		return err
 	}
+	total := j.selection.offsets() // the lanes may extend the ranges
 	group, ctx := errgroup.WithContext(ctx)
 	lanes := min(maxLanes, len(j.selection.ranges))
 	if j.Partitioner != "" {
@@ -197,7 +206,7 @@ func (j *job) copyRecords(ctx context.Context) error {
 		case err := <-ended:
 			return err
 		case <-tick:
-			j.Progress(j.done.Load(), j.selection.offsets())
+			j.Progress(min(j.done.Load(), total), total)
 		}
 	}
 }

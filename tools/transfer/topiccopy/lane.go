@@ -4,8 +4,11 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/gregorbroker/gregor/protocol/batch"
+	"github.com/gregorbroker/gregor/protocol/logread"
+	"github.com/gregorbroker/gregor/tools/admin"
 	"github.com/gregorbroker/gregor/tools/admin/schema"
 	"github.com/gregorbroker/gregor/tools/transfer"
 	"github.com/gregorbroker/gregor/tools/transfer/continuity"
@@ -27,6 +30,8 @@ type lane struct {
 	// accounted has a number for each partition: the offset after the last record that was passed on, plus the offsets since then
 	// that no earlier run can have copied. The rest of the distance to the next record is what the source may have removed.
 	accounted map[int32]int64
+	// wasCleaned marks the cursors that have met offsets without records.
+	wasCleaned map[*transfer.Cursor]bool
 }
 
 func (j *job) runLane(ctx context.Context, partitions []int32, id batch.Producer) error {
@@ -37,7 +42,8 @@ func (j *job) runLane(ctx context.Context, partitions []int32, id batch.Producer
 			written[p] = int32(p)
 		}
 	}
-	l := &lane{job: j, producer: newProducer(&j.target, id, flushBytes), accounted: map[int32]int64{}}
+	l := &lane{job: j, producer: newProducer(&j.target, id, flushBytes), accounted: map[int32]int64{},
+		wasCleaned: map[*transfer.Cursor]bool{}}
 	l.existing = newExisting(j.newReader(j.Target), &j.target, written)
 	defer l.existing.streams.close()
 	if j.schemas != nil {
@@ -47,7 +53,12 @@ func (j *job) runLane(ctx context.Context, partitions []int32, id batch.Producer
 	if j.Partitioner != "" {
 		read = l.readByTime
 	}
-	err := read(ctx, j.selection.cursors(j.source, partitions))
+	var err error
+	for cursors := j.selection.cursors(j.source, partitions); err == nil && len(cursors) > 0; {
+		if err = read(ctx, cursors); err == nil {
+			cursors, err = l.extend(ctx, cursors)
+		}
+	}
 	for _, p := range written {
 		if err == nil {
 			_, err = l.existing.take(ctx, p, nil, l.removedAtEnd(p))
@@ -61,9 +72,28 @@ func (j *job) runLane(ctx context.Context, partitions []int32, id batch.Producer
 	return cmp.Or(err, l.producer.wait())
 }
 
+// extend returns the cursors that must go on to the present end of their logs. The cleaner may have removed a key's value because of
+// a newer one that was written during the copy, and the copy would have neither.
+func (l *lane) extend(ctx context.Context, cursors []*transfer.Cursor) ([]*transfer.Cursor, error) {
+	if l.Until != (admin.Position{}) {
+		return nil, nil
+	}
+	cursors = slices.DeleteFunc(cursors, func(c *transfer.Cursor) bool { return !l.wasCleaned[c] })
+	clear(l.wasCleaned)
+	for c, end := range transfer.List(ctx, l.Source.Client, cursors, &transfer.Waits{Full: transfer.DefaultWait}, logread.End) {
+		offsets := &l.selection.ranges[c.Partition]
+		offsets.End = max(offsets.End, end)
+		c.End = offsets.End
+	}
+	if err := cursorError(cursors); err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(cursors, func(c *transfer.Cursor) bool { return c.Next >= c.End }), nil
+}
+
 // removedAtEnd is 0 for merged partitions, where no offset shows which partition of the target had a removed record.
 func (l *lane) removedAtEnd(partition int32) int64 {
-	if l.Partitioner != "" {
+	if l.Partitioner != "" || l.isCompacted {
 		return 0
 	}
 	return l.selection.ranges[partition].End - l.accounted[partition]
@@ -89,6 +119,7 @@ func (l *lane) readInParallel(ctx context.Context, cursors []*transfer.Cursor) (
 		if failure != nil {
 			stop()
 		}
+		l.wasCleaned[c] = l.wasCleaned[c] || d.LostRecords
 		l.done.Add(min(d.Next, c.End) - c.Next)
 		return failure
 	})
@@ -168,6 +199,9 @@ func (l *lane) copyRecord(ctx context.Context, source int32, r *batch.Record, co
 		if effect.HasUnknownID {
 			l.unknown++
 		}
+	}
+	if l.isCompacted { // the tombstone of a removed record may be gone too, so its key would stay in the copy forever
+		removed = 0
 	}
 	partition := l.partitionOf(source, r)
 	if exists, err := l.existing.take(ctx, partition, r, removed); exists || err != nil {

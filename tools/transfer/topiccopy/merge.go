@@ -37,8 +37,12 @@ func (l *lane) readByTime(ctx context.Context, cursors []*transfer.Cursor) error
 			heap.Pop(&heads)
 		}
 		if n%progressRecords == 0 {
-			l.done.Store(source.fetched)
+			l.done.Add(source.fetched)
+			source.fetched = 0
 		}
+	}
+	for _, s := range source.all {
+		l.wasCleaned[s.cursor] = s.wasCleaned
 	}
 	return nil
 }

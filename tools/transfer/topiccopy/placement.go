@@ -100,5 +100,5 @@ func (j *job) partitionOf(source int32, r *batch.Record) int32 {
 }
 
 func (j *job) recordError(partition int32, r *batch.Record, err error) error {
-	return fmt.Errorf("the record at offset %d of %s-%d: %w", r.Offset, j.Source.Topic, partition, err)
+	return fmt.Errorf("the record at offset %d of %s-%d: %w", r.Offset, j.Source.Topic, partition, withSchemaHint(err))
 }

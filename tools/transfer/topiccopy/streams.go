@@ -29,6 +29,7 @@ type stream struct {
 	end           int64
 	records       batch.Iterator
 	hasBatch      bool
+	wasCleaned    bool   // some offsets had no records
 	current, rest []byte // batches; rest is the unread part of current
 	ahead         []byte // the batches after current
 }
@@ -97,6 +98,7 @@ func (ss *streams) fetch(ctx context.Context, needed *stream) error {
 	}
 	ss.reader.Read(ctx, cursors, func(c *transfer.Cursor, d continuity.Decision) error {
 		s := ss.byCursor[c]
+		s.wasCleaned = s.wasCleaned || d.LostRecords
 		ss.fetched += min(d.Next, s.end) - c.Next
 		s.ahead, c.End = make([]byte, 0, d.Bytes), d.Next
 		for _, b := range d.Batches {

@@ -9,6 +9,7 @@ import (
 	"math"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -56,6 +57,8 @@ func (j *job) planTarget(ctx context.Context, source *kmsg.MetadataResponseTopic
 	case admin.IsInternalTopic(t.Topic):
 		return fmt.Errorf("%s is the name of an internal topic: choose another", t.Topic)
 	}
+	policy := prop.CleanupPolicy.Name()
+	j.isCompacted = strings.Contains(cmp.Or(settings.Own[policy], settings.Inherited[policy]), "compact")
 	if err := t.find(ctx); err != nil {
 		return err
 	}
