@@ -57,7 +57,7 @@ func (j *job) check(ctx context.Context, t *kmsg.MetadataResponseTopic) error {
 func (j *job) checkRights(ctx context.Context) error {
 	allowed, err := admin.ClusterOperations(ctx, j.cl)
 	if err == nil && allowed&(1<<kmsg.ACLOperationAlter) == 0 {
-		return errors.New("a rename needs ALTER on the cluster, which this user lacks")
+		return errors.New("a rename needs ALTER on the cluster: grant it, or use 'gregor topic copy'")
 	}
 	return err
 }
