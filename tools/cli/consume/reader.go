@@ -13,11 +13,13 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/protocol/logread"
 	"github.com/gregorbroker/gregor/tools/admin"
 	"github.com/gregorbroker/gregor/tools/admin/byleader"
 	"github.com/gregorbroker/gregor/tools/admin/dial"
+	"github.com/gregorbroker/gregor/tools/admin/record"
 	"github.com/gregorbroker/gregor/tools/cli/command"
 )
 
@@ -56,6 +58,8 @@ type cursor struct {
 	nextEpoch     int32       // the leader epoch to whose log next refers, or the committed offset before the start; -1 if it is not known
 	search        *tailSearch // not nil while [next, end) is a window of the search, and is not printed
 	stop          int64       // the offset of --until; -1 while the search is for that offset
+	isHeld        bool        // as in result
+	heldSince     time.Time
 
 	byleader.Attempts
 	told bool // the user knows of the failure
@@ -72,27 +76,44 @@ type reader struct {
 	cl      *kgo.Client
 	topics  []string
 	start   position
-	print   *Output
+	print   *printer
 	offsets *groupOffsets // nil without --group
 	bar     *command.Progress
 	total   int64 // offsets to read, for the bar
 	// located is nil, unless the reader only finds the first offset of each partition for which the group has none.
 	located map[partition]int64
+	// ranges is nil without --latest. The first pass fills it, and the second one repeats it.
+	ranges        map[partition]offsetRange
+	repeatsRanges bool
+	held          []heldPartition // whose end is an open transaction
+	toldOfHeld    bool
 
-	cursors     map[partition]*cursor
-	seen        map[partition]bool // partitions that have or had a cursor
-	leaderless  map[string]string  // by topic: its partitions without a leader, with the fix
-	refreshedAt time.Time
-	errs        []error // of partitions that were not read completely
+	cursors      map[partition]*cursor
+	links        map[int32]*link    // by broker
+	seen         map[partition]bool // partitions that have or had a cursor
+	leaderless   map[string]string  // by topic: its partitions without a leader, with the fix
+	fetchedBytes int64
+	refreshedAt  time.Time
+	errs         []error // of partitions that were not read completely
 }
+
+type offsetRange struct{ from, to int64 }
 
 // run prints what it can, and then returns the errors of all partitions.
 func (r *reader) run(ctx context.Context) error {
 	r.cursors, r.seen = map[partition]*cursor{}, map[partition]bool{}
-	r.leaderless = map[string]string{}
+	r.leaderless, r.links = map[string]string{}, map[int32]*link{}
+	defer func() {
+		for _, k := range r.links {
+			k.close()
+		}
+	}()
 	err := r.findPartitions(ctx)
 	if err == nil {
 		err = byleader.Run(ctx, r, byleader.Unlimited)
+	}
+	if err == nil {
+		noticeHeld(r.held)
 	}
 	switch {
 	case errors.Is(err, ErrCutLine):
@@ -127,8 +148,15 @@ func (r *reader) Request(broker int32, cursors []*cursor) byleader.Request[*curs
 	if slices.ContainsFunc(cursors, func(c *cursor) bool { return !c.listed }) {
 		cursors = slices.DeleteFunc(cursors, func(c *cursor) bool { return c.listed })
 	}
-	leader := logread.Reader{Send: admin.FetchSender(r.cl.Broker(int(broker))), Committed: r.committed, MaxBytes: fetchBytes, Wait: fetchWait}
-	req := request{Reader: leader, stop: r.stop}
+	leader := logread.Reader{Send: admin.FetchSender(r.requestor(broker, cursors[0])), Committed: r.committed, MaxBytes: fetchBytes, Wait: fetchWait}
+	if !r.committed && cursors[0].listed {
+		leader.Committed = !slices.ContainsFunc(cursors, func(c *cursor) bool { return c.isHeld })
+		cursors = slices.DeleteFunc(cursors, func(c *cursor) bool { return c.isHeld == leader.Committed })
+	}
+	req := request{Reader: leader, stop: r.stop, keepsAborted: !r.committed, partitionBytes: partitionBytes}
+	if r.fetchedBytes > backlogBytes {
+		req.partitionBytes = int32(max(partitionBytes, backlogBytes/len(cursors)))
+	}
 	req.endIsOptional = r.LacksQuorum() && r.offsets == nil && r.stop.kind == atEnd
 	for _, c := range cursors {
 		req.cursors = append(req.cursors, *c)
@@ -147,10 +175,22 @@ func (r *reader) Request(broker int32, cursors []*cursor) byleader.Request[*curs
 	}
 }
 
+// requestor returns a link only for a large backlog. A few records do not repay another connection.
+func (r *reader) requestor(broker int32, first *cursor) kmsg.Requestor {
+	if !first.listed || r.fetchedBytes < linkAfterBytes || r.LacksQuorum() {
+		return r.cl.Broker(int(broker))
+	}
+	if r.links[broker] == nil {
+		r.links[broker] = &link{cl: r.cl, broker: broker}
+	}
+	return r.links[broker]
+}
+
 // take moves the cursors, and prints the records of a reply.
 func (r *reader) take(ctx context.Context, results []result, sentAt time.Time, askAhead func()) error {
 	slices.SortFunc(results, func(a, b result) int { return cmp.Or(cmp.Compare(a.topic, b.topic), cmp.Compare(a.id, b.id)) })
 	for i := range results {
+		r.fetchedBytes += results[i].bytes
 		r.advance(&results[i], sentAt)
 	}
 	if r.count <= 0 { // the broker works while the records are printed
@@ -168,13 +208,14 @@ func (r *reader) take(ctx context.Context, results []result, sentAt time.Time, a
 func (r *reader) advance(res *result, sentAt time.Time) {
 	c := r.cursors[res.partition]
 	if c == nil {
-		res.records, res.next = nil, -1
+		res.records, res.next = record.Fetched{}, -1
 		return
 	}
 	if res.err == nil && !c.listed {
 		res.err = r.place(c, res.offsets)
 		res.next = c.next
 	}
+	r.setHeld(c, res)
 	if res.err == nil && c.search != nil {
 		if res.err = r.searchTail(c, res); res.err == nil && c.search != nil {
 			return
@@ -182,7 +223,7 @@ func (r *reader) advance(res *result, sentAt time.Time) {
 	}
 	if res.err != nil {
 		c.listed = c.listed && !errors.Is(res.err, kerr.OffsetOutOfRange)
-		res.records, res.next = nil, -1
+		res.records, res.next = record.Fetched{}, -1
 		r.fail(c, sentAt, res.err)
 		return
 	}
@@ -193,9 +234,7 @@ func (r *reader) advance(res *result, sentAt time.Time) {
 		return
 	}
 	res.next = min(res.next, c.end)
-	if after := slices.IndexFunc(res.records, func(record *kgo.Record) bool { return record.Offset >= c.end }); after >= 0 {
-		res.records = res.records[:after]
-	}
+	res.records.To = min(res.records.To, c.end)
 	r.bar.Add(res.next - c.next)
 	c.Succeed()
 	c.next, c.told = res.next, false
@@ -206,12 +245,16 @@ func (r *reader) advance(res *result, sentAt time.Time) {
 
 // searchTail counts the records of a result, and removes them. When the cursor is at its first offset, c.search is nil.
 func (r *reader) searchTail(c *cursor, res *result) (err error) {
-	for _, record := range res.records {
-		c.search.add(record.Offset)
+	var records record.Reader
+	for records.Reset(res.records); records.Next(); {
+		c.search.add(int64(records.Offset))
+	}
+	if err := records.Err(); err != nil {
+		return err
 	}
 	c.Succeed()
 	c.next, c.told = res.next, false
-	res.records, res.next = nil, -1
+	res.records, res.next = record.Fetched{}, -1
 	if c.next < c.end {
 		return nil
 	}
@@ -236,12 +279,21 @@ func (c *cursor) readWindow(s *tailSearch) {
 
 // placeStop finds the offset of --until and calls placeFirst, or sets a cursor to the first window of the search for that offset.
 func (r *reader) placeStop(c *cursor, log logOffsets) error {
+	if r.repeatsRanges {
+		c.stop = min(r.ranges[c.partition].to, log.end)
+		r.begin(c, max(r.ranges[c.partition].from, log.start))
+		return nil
+	}
 	if r.stop.needsSearch(log) {
 		c.stop = -1
 		c.readWindow(newTailSearch(log, r.stop.n))
 		return nil
 	}
 	c.stop = r.stop.within(log, log.atStopTime)
+	isCut := c.stop == log.end && log.end < log.highWatermark && (r.stop.kind != atOffset || r.stop.n > log.end)
+	if isCut && !r.follow && r.located == nil {
+		r.held = append(r.held, heldPartition{c.partition, log.end})
+	}
 	return r.placeFirst(c, log)
 }
 
@@ -264,6 +316,9 @@ func (r *reader) placeFirst(c *cursor, log logOffsets) (err error) {
 
 func (r *reader) begin(c *cursor, offset int64) {
 	c.next, c.end, c.search, c.started, c.listed = offset, max(c.stop, offset), nil, true, true
+	if r.ranges != nil {
+		r.ranges[c.partition] = offsetRange{c.next, c.end}
+	}
 	if r.follow {
 		c.end = noEnd
 	} else if c.end != unknownEnd {
@@ -304,18 +359,22 @@ func (r *reader) place(c *cursor, log logOffsets) error {
 
 // printRecords marks the offsets of the records that it has printed whole, or that the filter has left out.
 func (r *reader) printRecords(ctx context.Context, res *result) error {
-	if r.located != nil { // it has no output
+	if r.located != nil || res.next < 0 {
 		return nil
 	}
-	printed, err := r.print.Print(ctx, res.records)
+	next, damage, err := r.print.printFetched(ctx, res.records)
 	if err == nil && r.print.isFull() {
 		err = errEnough
 	}
+	if damage != nil {
+		r.errs = append(r.errs, fmt.Errorf("%v was not read from offset %d on: %w", res.partition, next, damage))
+		delete(r.cursors, res.partition)
+	}
 	switch {
-	case err == nil && res.next >= 0:
+	case err == nil && damage == nil:
 		r.offsets.mark(res.partition, res.next, res.epoch)
-	case printed > 0:
-		r.offsets.mark(res.partition, res.records[printed-1].Offset+1, res.epoch)
+	case next > res.records.From:
+		r.offsets.mark(res.partition, next, res.epoch)
 	}
 	return err
 }
