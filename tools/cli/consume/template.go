@@ -1,7 +1,9 @@
 package consume
 
 import (
+	"encoding/binary"
 	"fmt"
+	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -13,16 +15,39 @@ import (
 const templateHelp = `%t topic, %p partition, %o offset, %d timestamp, %k key, %v value, %K and %V their lengths, %h headers`
 
 // kcatVerbs translates the verbs of kcat that kgo lacks. kgo's own %T, the length of the topic, is of use only with a modifier.
-var kcatVerbs = map[byte]string{'s': "%v", 'S': "%V", 'R': "%V{big32}", 'T': "%d"}
+var kcatVerbs = map[byte]string{'s': "%v", 'S': "%V", 'T': "%d"}
 
-// template is the value of --format. The headers are printed between its parts, because kgo has no %h without a modifier.
-type template []*kgo.RecordFormatter
+// templatePart appends a part of a line.
+type templatePart func(line []byte, r *kgo.Record) []byte
+
+// ownVerbs are the verbs of kcat, without a modifier, that kgo cannot print. Scripts find tombstones by the length -1.
+var ownVerbs = map[byte]templatePart{
+	'h': func(line []byte, r *kgo.Record) []byte { return appendHeaders(line, r.Headers) },
+	'S': func(line []byte, r *kgo.Record) []byte { return strconv.AppendInt(line, valueLength(r), 10) },
+	'R': func(line []byte, r *kgo.Record) []byte {
+		return binary.BigEndian.AppendUint32(line, uint32(valueLength(r)))
+	},
+}
+
+func valueLength(r *kgo.Record) int64 {
+	if r.Value == nil {
+		return -1
+	}
+	return int64(len(r.Value))
+}
+
+// quoteEscapes removes the backslash before a quote, which kcat accepts and kgo does not.
+var quoteEscapes = strings.NewReplacer(`\\`, `\\`, `\"`, `"`, `\'`, `'`)
+
+// template is the value of --format.
+type template []templatePart
 
 func parseTemplate(text string) (t template, _ error) {
 	parts := []string{""}
+	var between []templatePart
 	for text != "" {
 		literal, rest, hasVerb := strings.Cut(text, "%")
-		parts[len(parts)-1] += literal
+		parts[len(parts)-1] += quoteEscapes.Replace(literal)
 		if !hasVerb {
 			break
 		}
@@ -35,7 +60,8 @@ func parseTemplate(text string) (t template, _ error) {
 		}
 		text = rest[1+len(modifier):]
 		switch {
-		case verb == 'h' && modifier == "":
+		case ownVerbs[verb] != nil && modifier == "":
+			between = append(between, ownVerbs[verb])
 			parts = append(parts, "")
 		case kcatVerbs[verb] != "" && (modifier == "" || verb == 's' || verb == 'S'):
 			parts[len(parts)-1] += kcatVerbs[verb] + modifier
@@ -45,12 +71,15 @@ func parseTemplate(text string) (t template, _ error) {
 			return nil, fmt.Errorf("%q is no verb; write %s", "%"+string([]rune(rest)[0]), templateHelp)
 		}
 	}
-	for _, part := range parts {
+	for i, part := range parts {
 		formatter, err := kgo.NewRecordFormatter(part)
 		if err != nil {
 			return nil, err
 		}
-		t = append(t, formatter)
+		t = append(t, formatter.AppendRecord)
+		if i < len(between) {
+			t = append(t, between[i])
+		}
 	}
 	return t, nil
 }
@@ -80,11 +109,8 @@ func (t template) lineFormat(isTerminal bool) lineFormat {
 	return func(line []byte, r *record.Record) []byte {
 		r.ToClient(&converted)
 		start := len(line)
-		for i, part := range t {
-			if i > 0 {
-				line = appendHeaders(line, converted.Headers)
-			}
-			line = part.AppendRecord(line, &converted)
+		for _, part := range t {
+			line = part(line, &converted)
 		}
 		if isTerminal {
 			line = append(line[:start], escapeForTerminal(string(line[start:]))...)

@@ -17,6 +17,7 @@ func TestTemplateHasTheVerbsOfKcatAndRpk(t *testing.T) {
 		`%p %o %k %v\n`:          "1 2 k\x1b val\n",
 		`%t\t%T %s %S %K`:        "t\t1700000000000 val 3 2",
 		`%R%s`:                   "\x00\x00\x00\x03val",
+		`\"%s\" \\"`:             `"val" \"`,
 		`%h`:                     "a=b,c=NULL",
 		`[%h] %h{%k:%v;} %H`:     "[a=b,c=NULL] a:b;c:; 2",
 		`%d{strftime[%F %T]} %i`: "2023-11-14 22:13:20 1",
@@ -37,5 +38,17 @@ func TestTemplateHasTheVerbsOfKcatAndRpk(t *testing.T) {
 	parsed, _ := parseTemplate(`%K\t%k\n`)
 	if got := string(parsed.lineFormat(true)(nil, r)); !strings.HasPrefix(got, "2\t") || strings.Contains(got, "\x1b") || !strings.HasSuffix(got, "\n") {
 		t.Errorf("a terminal gets %q", got)
+	}
+}
+
+func TestKcatsLengthsTellATombstoneFromAnEmptyValue(t *testing.T) {
+	parsed, err := parseTemplate(`%S %R %V`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for want, value := range map[string][]byte{"-1 \xff\xff\xff\xff 0": nil, "0 \x00\x00\x00\x00 0": {}} {
+		if got := string(parsed.lineFormat(false)(nil, &record.Record{Record: batch.Record{Value: value}})); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
 	}
 }
