@@ -425,6 +425,35 @@ func TestCopyLeavesNoForeignIDByAccident(t *testing.T) {
 	})
 }
 
+func TestCopyTellsNumbersFromShortRecords(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		s, other := startSites(t, rig.Options{SchemaRegistry: true}, rig.Options{SchemaRegistry: true})
+		registries{Rig: other.Rig}.register(1, "refunds-value", "refund")
+		registries{Rig: s.Rig}.expect(`POST /subjects/N/versions {"schema":«{"type":"record","name":"N","fields":[{"name":"n","type":"long"}]}»} → 200 …`)
+		s.topic("create t --partitions 1", 0, "")
+		fitting := []byte{0, 0, 0, 0, 1, 0x81, 0x81, 1} // the number 25,264,385, and also a record of N
+		s.produce(&kgo.Record{Topic: "t", Key: fitting, Value: fitting})
+		s.produce(&kgo.Record{Topic: "t", Key: []byte{0, 0, 0, 0, 1, 0x81, 0x81, 0x81}, Value: fitting})
+		s.topic("copy t t --to other", 0, `2 records copied`)
+		got := other.committedRecords("t")[0][0]
+		if string(got.Key) != string(fitting) || string(got.Value) != "\x00\x00\x00\x00\x02\x81\x81\x01" {
+			t.Errorf("the copy has the key %x and the value %x", got.Key, got.Value)
+		}
+	})
+}
+
+func TestMistakenPositionsSelectNoRecords(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		s, _ := startSites(t, withTopicT(), rig.Options{})
+		s.produce(&kgo.Record{Topic: "t", Value: []byte("a")})
+		s.topic("empty t --before= --execute", 2, `--before is empty`)
+		s.topic("copy t u --from 1769860800", 2, `write an offset up to 1,`)
+		s.topic("copy t u --until 1769860800", 2, `write 1769860800000`)
+		s.topic("copy t u --until 9999999999", 0, `1 record copied`)
+		s.topic("copy t v --from 1", 0, `0 records copied`)
+	})
+}
+
 func TestCopyContinuesAfterTheSourceHasLostRecords(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
 		s, _ := startSites(t, withTopicT(), rig.Options{})

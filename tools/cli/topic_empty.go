@@ -31,6 +31,9 @@ It refuses internal and protected topics, and those that are only compacted.`,
 			return nil
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if cmd.Flags().Changed("before") && len(texts) == 0 { // as from a variable that is not set
+				return human.Usage("--before is empty: write a time or offsets, or leave it out to delete all records")
+			}
 			before, keptSince, err := parseBefore(texts)
 			if err != nil {
 				return err

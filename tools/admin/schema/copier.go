@@ -27,6 +27,7 @@ type Copier struct {
 	source, target *lister
 	subjects       map[string]*copiedSubject // by their names in the source
 	ids            idCache
+	holdsNumbers   [2]bool // by part; see Rewriter.Survey
 }
 
 // copiedSubject is a subject of the source, and its state in the target.

@@ -35,6 +35,37 @@ type replacement struct {
 // Rewriter returns a new Rewriter. Several may run at the same time.
 func (c *Copier) Rewriter() *Rewriter { return &Rewriter{copier: c, known: map[usedID]*replacement{}} }
 
+// Survey notes whether the topic's keys or values are binary numbers, as Java's LongSerializer writes them. Some of those fit
+// a schema by chance, and only their neighbours tell them from records. All calls must precede the Copier's first Rewrite.
+func (w *Rewriter) Survey(ctx context.Context, r *batch.Record) error {
+	for part, data := range [...][]byte{Key: r.Key, Value: r.Value} {
+		if w.copier.holdsNumbers[part] || !hasNumberSize(data) || data[0] != 0 || idHeader(Part(part), r.Headers) != nil {
+			continue
+		}
+		var x *replacement
+		id, payload, err := schemas.Unframe(data, nil)
+		if err == nil && id.Number > 0 {
+			if x, err = w.find(ctx, usedID{id, Part(part)}); err != nil {
+				return err
+			}
+		}
+		w.copier.holdsNumbers[part] = x == nil || x.mapping == nil || !x.fits(payload)
+	}
+	return nil
+}
+
+func hasNumberSize(data []byte) bool { return len(data) == 8 || len(data) == 16 }
+
+// idHeader returns the value of the header with the part's schema id, or nil.
+func idHeader(part Part, headers []batch.Header) (value *[]byte) {
+	for i := range headers {
+		if string(headers[i].Key) == part.Header() && headers[i].Value != nil {
+			value = &headers[i].Value
+		}
+	}
+	return value
+}
+
 // Rewrite gives r other slices, which are valid until the next call. It leaves the bytes of the old ones unchanged.
 func (w *Rewriter) Rewrite(ctx context.Context, r *batch.Record) (e Effect, err error) {
 	if err = w.rewrite(ctx, Key, &r.Key, r.Headers, &e); err == nil {
@@ -45,17 +76,15 @@ func (w *Rewriter) Rewrite(ctx context.Context, r *batch.Record) (e Effect, err 
 
 func (w *Rewriter) rewrite(ctx context.Context, part Part, data *[]byte, headers []batch.Header, e *Effect) error {
 	framed, header := data, []byte(nil)
-	for i := range headers {
-		if string(headers[i].Key) == part.Header() && headers[i].Value != nil {
-			framed, header = &headers[i].Value, headers[i].Value
-		}
+	if value := idHeader(part, headers); value != nil {
+		framed, header = value, *value
 	}
 	id, payload, err := schemas.Unframe(*data, header)
 	if err != nil || !id.IsGUID && id.Number <= 0 {
 		return nil
 	}
 	// Numbers, UUIDs, and any data that begins with the byte 1 often look like an id by chance.
-	isNumberSized := len(*data) == 8 || len(*data) == 16
+	isNumberSized := hasNumberSize(*data)
 	mayBeChance := header == nil && (id.IsGUID || isNumberSized)
 	if w.copier.Source == nil && w.copier.Target != nil && !mayBeChance {
 		return fmt.Errorf("its %v has the schema id %s, but the source has no schema registry: name one with --registry, "+
@@ -65,7 +94,7 @@ func (w *Rewriter) rewrite(ctx context.Context, part Part, data *[]byte, headers
 	if err != nil {
 		return err
 	}
-	if x == nil || x.mapping == nil || header == nil && !x.describes(payload, isNumberSized) {
+	if x == nil || x.mapping == nil || header == nil && !x.describes(payload, isNumberSized, w.copier.holdsNumbers[part]) {
 		e.HasUnknownID = e.HasUnknownID || !mayBeChance || x != nil && x.mapping != nil
 		return nil
 	}
@@ -88,13 +117,17 @@ func (w *Rewriter) rewrite(ctx context.Context, part Part, data *[]byte, headers
 
 // describes reports whether data that begins with the schema's id was written with the schema. The topic's own subject is enough
 // evidence, because its payloads may be encrypted. Three bytes of a counter fit many schemas, so they prove nothing by themselves.
-func (x *replacement) describes(payload schemas.Payload, isNumberSized bool) bool {
+func (x *replacement) describes(payload schemas.Payload, isNumberSized, isAmongNumbers bool) bool {
 	switch {
 	case x.used.id.IsGUID, x.isTopics && !isNumberSized:
 		return true
-	case isNumberSized && !x.isTopics && !x.isByRecord:
+	case isNumberSized && !x.isTopics && (!x.isByRecord || isAmongNumbers):
 		return false
 	}
+	return x.fits(payload)
+}
+
+func (x *replacement) fits(payload schemas.Payload) bool {
 	return x.parsed == nil || x.parsed.Validate(payload, nil) == nil
 }
 

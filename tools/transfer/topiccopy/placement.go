@@ -50,18 +50,34 @@ func (j *job) planPlacement(ctx context.Context) error {
 	if j.schemas == nil {
 		return nil
 	}
+	rewriter, keysChange := j.schemas.Rewriter(), false
+	if err := j.probe(ctx, func(r *batch.Record) error { return rewriter.Survey(ctx, r) }); err != nil {
+		return err
+	}
+	err := j.probe(ctx, func(r *batch.Record) error {
+		effect, err := rewriter.Rewrite(ctx, r)
+		keysChange = keysChange || effect.IsKeyChanged
+		return err
+	})
+	if err == nil && keysChange && j.keysMustStay() {
+		return j.findPartitioner(ctx, false)
+	}
+	return err
+}
+
+// probe visits the first records of some partitions.
+func (j *job) probe(ctx context.Context, visit func(*batch.Record) error) error {
 	var partitions []int32
 	for p, r := range j.selection.ranges {
 		if r.Start < r.End && len(partitions) < probedPartitions {
 			partitions = append(partitions, int32(p))
 		}
 	}
-	probe := newStreams(j.newReader(j.Source), j.selection.cursors(j.source, partitions))
-	defer probe.close()
-	rewriter, keysChange := j.schemas.Rewriter(), false
-	for _, s := range probe.all {
+	streams := newStreams(j.newReader(j.Source), j.selection.cursors(j.source, partitions))
+	defer streams.close()
+	for _, s := range streams.all {
 		for range probedRecords {
-			if ok, err := probe.next(ctx, s); err != nil {
+			if ok, err := streams.next(ctx, s); err != nil {
 				return err
 			} else if !ok {
 				break
@@ -69,15 +85,10 @@ func (j *job) planPlacement(ctx context.Context) error {
 			if !j.selection.has(s.cursor.Partition, &s.record) {
 				continue
 			}
-			effect, err := rewriter.Rewrite(ctx, &s.record)
-			if err != nil {
+			if err := visit(&s.record); err != nil {
 				return j.recordError(s.cursor.Partition, &s.record, err)
 			}
-			keysChange = keysChange || effect.IsKeyChanged
 		}
-	}
-	if keysChange && j.keysMustStay() {
-		return j.findPartitioner(ctx, false)
 	}
 	return nil
 }

@@ -18,6 +18,9 @@ import (
 	"github.com/gregorbroker/gregor/tools/transfer/continuity"
 )
 
+// These are the years 2001 and 2038, as 'date +%s' prints them. The largest int32 is left out, because it often stands for "all".
+const minEpochSeconds, maxEpochSeconds = 1_000_000_001, math.MaxInt32
+
 // selection describes the records to copy. Timestamps need not grow with the offsets, so each record's time is checked.
 type selection struct {
 	ranges          []admin.OffsetRange // by partition
@@ -38,8 +41,10 @@ func selectRecords(ctx context.Context, o Options, source *kmsg.MetadataResponse
 	topics := admin.Topics{o.Source.Topic: source}
 	partitions := topics.Partitions(o.Source.Topic)
 	found := o.From.Resolve(ctx, o.Source.Client, topics, partitions)
+	var highestEnd int64
 	for _, tp := range partitions {
 		r := found[tp]
+		highestEnd = max(highestEnd, r.End)
 		if r.Err != nil {
 			return s, admin.PartitionError(tp, r.Err)
 		}
@@ -49,7 +54,18 @@ func selectRecords(ctx context.Context, o Options, source *kmsg.MetadataResponse
 		end := min(*cmp.Or(o.Until.Offset, &r.End), r.End)
 		s.ranges = append(s.ranges, admin.OffsetRange{Start: min(max(r.At, r.Start), end), End: end})
 	}
-	return s, nil
+	return s, checkOffsets(o, highestEnd)
+}
+
+// checkOffsets rejects numbers that would select nothing or everything, because they are not meant as offsets of this topic.
+func checkOffsets(o Options, highestEnd int64) error {
+	if from := o.From.Offset; from != nil && *from > highestEnd {
+		return human.Usage("--from %d is after the end of each partition: write an offset up to %d, or a time in milliseconds", *from, highestEnd)
+	}
+	if until := o.Until.Offset; until != nil && *until > highestEnd && *until >= minEpochSeconds && *until < maxEpochSeconds {
+		return human.Usage("--until %d is after the end of each partition: if it is a time in seconds, write %[1]d000, and otherwise latest", *until)
+	}
+	return nil
 }
 
 // checkRetention rejects records that only the target would delete. gregor keeps a record with an old timestamp for the retention
