@@ -3,7 +3,6 @@ package produce
 import (
 	"context"
 	"errors"
-	"fmt"
 	"math"
 	"slices"
 	"sync"
@@ -128,8 +127,9 @@ func (s *sender) attempt(ctx context.Context, pending []*outgoing) {
 	for _, o := range pending {
 		o.err = kerr.LeaderNotAvailable
 		if int(o.partition) >= len(s.metadata.Partitions) {
-			o.err = logread.Permanent(fmt.Errorf("the topic no longer has partition %d", o.partition))
-		} else if leader := s.metadata.Partitions[o.partition].Leader; leader >= 0 {
+			continue // the metadata is older than the partition
+		}
+		if leader := s.metadata.Partitions[o.partition].Leader; leader >= 0 {
 			byLeader[leader] = append(byLeader[leader], o)
 		}
 	}

@@ -29,10 +29,14 @@ const (
 	stickyBytes = 64 << 10
 	// metadataAge is the time after which the sender looks for new partitions, as Java's producer does.
 	metadataAge = 5 * time.Minute
+	// unacknowledgedAge replaces metadataAge with acks=0, where no error tells of a new leader.
+	unacknowledgedAge = time.Second
 )
 
 // errUnanswered is the result of a record that a broker may have written or not.
 var errUnanswered = errors.New("not acknowledged")
+
+var errRecreated = errors.New("the topic was deleted and created again, so it lacks the earlier lines")
 
 // sender sends one round of records at a time, as one batch for each partition, and waits for their results. No later record
 // is sent before the round has ended, so refused records can be sent again in their order. It builds the batches itself,
@@ -121,9 +125,12 @@ func (s *sender) send(ctx context.Context, lines []line) (errs []error, stopped 
 
 // prepare gets the topic's metadata and a producer id, if they are missing.
 func (s *sender) prepare(ctx context.Context) error {
-	began := time.Now()
+	began, maxAge := time.Now(), metadataAge
+	if s.acks == "0" {
+		maxAge = unacknowledgedAge
+	}
 	return logread.Retry(ctx, math.MaxInt64/2, func() (err error) {
-		if time.Since(s.describedAt) > metadataAge {
+		if time.Since(s.describedAt) > maxAge {
 			err = s.describe(ctx)
 		}
 		if errors.Is(err, kerr.UnknownTopicOrPartition) && time.Since(began) > admin.UnknownFor {
@@ -144,6 +151,7 @@ func (s *sender) prepare(ctx context.Context) error {
 	})
 }
 
+// describe accepts no other topic with the same name, because the records that were written are gone with the first one.
 func (s *sender) describe(ctx context.Context) error {
 	req := admin.MetadataRequest([]string{s.topic})
 	req.AllowAutoTopicCreation = s.createsTopic
@@ -154,6 +162,9 @@ func (s *sender) describe(ctx context.Context) error {
 	t := resp.Topics[0]
 	if err := kerr.ErrorForCode(t.ErrorCode); err != nil || len(t.Partitions) == 0 {
 		return cmp.Or[error](err, kerr.LeaderNotAvailable)
+	}
+	if known := s.metadata.TopicID; known != [16]byte{} && t.TopicID != [16]byte{} && t.TopicID != known {
+		return logread.Permanent(errRecreated)
 	}
 	slices.SortFunc(t.Partitions, func(a, b kmsg.MetadataResponseTopicPartition) int { return cmp.Compare(a.Partition, b.Partition) })
 	s.metadata, s.describedAt = t, time.Now()
