@@ -20,21 +20,31 @@ type Index struct {
 	seed  maphash.Seed
 	first map[uint64]int32
 	more  map[uint64][]int32 // for the few keys that are in several partitions
+	next  map[int32]int64    // by partition: the offset at which Update continues
 }
 
-// ReadIndex reads a whole topic. It needs READ on the topic.
-func ReadIndex(ctx context.Context, cl *kgo.Client, topic string) (*Index, error) {
+// NewIndex returns an index without keys.
+func NewIndex() *Index {
+	return &Index{seed: maphash.MakeSeed(), first: map[uint64]int32{}, more: map[uint64][]int32{}, next: map[int32]int64{}}
+}
+
+// Update reads the records that are new since the last call. It needs READ on the topic. An open transaction may end either
+// way, so its values count, and its tombstones do not.
+func (x *Index) Update(ctx context.Context, cl *kgo.Client, topic string) error {
 	s, err := newScanner(ctx, cl, topic)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	logs, err := s.logsWithRecords(ctx)
+	logs, err := s.logsWithRecords(ctx, s.topics.Partitions(topic))
 	if err != nil {
-		return nil, err
+		return err
 	}
-	x := &Index{seed: maphash.MakeSeed(), first: map[uint64]int32{}, more: map[uint64][]int32{}}
-	return x, s.scan(ctx, logs, scanBytes, func(r *record.Record) error {
-		if r.Key != nil {
+	for i, l := range logs {
+		logs[i].from = max(l.from, x.next[l.partition])
+		logs[i].decided = logs[i].from
+	}
+	err = s.scan(ctx, logs, scanBytes, func(r *record.Record) error {
+		if r.Key != nil && (r.Value != nil || r.Transaction == "") {
 			x.Set(r.Key, r.Partition, r.Value != nil)
 		}
 		if len(x.first) > maxIndexedKeys {
@@ -42,6 +52,10 @@ func ReadIndex(ctx context.Context, cl *kgo.Client, topic string) (*Index, error
 		}
 		return nil
 	})
+	for _, l := range logs {
+		x.next[l.partition] = l.decided
+	}
+	return err
 }
 
 // Partitions appends those in which a key has a value.

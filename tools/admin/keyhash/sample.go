@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/tools/admin/record"
 )
 
@@ -35,7 +36,21 @@ func Sample(ctx context.Context, cl *kgo.Client, topic string) (Fitting, error) 
 	if err != nil || s.partitions == 1 {
 		return allFitting(), err
 	}
-	logs, err := s.logsWithRecords(ctx)
+	all := s.topics.Partitions(topic)
+	led := slices.DeleteFunc(slices.Clone(all), func(tp ids.TopicPartition) bool {
+		_, _, err := s.leaders.Find(ctx, tp.Partition)
+		return err != nil
+	})
+	if len(led) < len(all) { // the others need not wait for a leader if they show the partitioner
+		if fitting, err := s.sample(ctx, led); err != nil || len(fitting) <= 1 {
+			return fitting, err
+		}
+	}
+	return s.sample(ctx, all)
+}
+
+func (s *scanner) sample(ctx context.Context, partitions []ids.TopicPartition) (Fitting, error) {
+	logs, err := s.logsWithRecords(ctx, partitions)
 	if err != nil {
 		return nil, err
 	}
@@ -43,7 +58,8 @@ func Sample(ctx context.Context, cl *kgo.Client, topic string) (Fitting, error) 
 	var ranges []offsetRange
 	for _, l := range logs[:min(len(logs), sampledPartitions)] {
 		middle := max(l.from, l.to-sampledOffsets)
-		ranges = append(ranges, offsetRange{l.partition, l.from, middle, sampledOffsets}, offsetRange{l.partition, middle, l.to, sampledOffsets})
+		ranges = append(ranges, offsetRange{partition: l.partition, from: l.from, to: middle, maxRecords: sampledOffsets},
+			offsetRange{partition: l.partition, from: middle, to: l.to, maxRecords: sampledOffsets})
 	}
 	fitting := allFitting()
 	err = s.scan(ctx, ranges, sampleBytes, func(r *record.Record) error {

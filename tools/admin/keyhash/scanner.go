@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/protocol/logread"
 	"github.com/gregorbroker/gregor/tools/admin"
 	"github.com/gregorbroker/gregor/tools/admin/record"
@@ -19,8 +20,8 @@ import (
 const (
 	sampleBytes, scanBytes = 16 << 10, 1 << 20
 	parallelFetches        = 16
-	// scanWait is the time for which a partition may fail.
-	scanWait = 10 * time.Second
+	// scanWait is the time for which a partition may fail. It outlasts the election after a broker has frozen.
+	scanWait = 30 * time.Second
 	// fetchWait is for records that a broker must load first.
 	fetchWait = 500 * time.Millisecond
 )
@@ -30,9 +31,11 @@ type offsetRange struct {
 	partition  int32
 	from, to   int64
 	maxRecords int
+	decided    int64 // the offset after the records that were read before any open transaction
+	isHeld     bool  // the rest follows the start of an open transaction
 }
 
-// scanner reads the committed records of one topic.
+// scanner reads the records of one topic, except for those that are known to be aborted.
 type scanner struct {
 	leaders    admin.Leaders
 	topics     admin.Topics
@@ -49,8 +52,7 @@ func newScanner(ctx context.Context, cl *kgo.Client, topic string) (*scanner, er
 	return s, nil
 }
 
-func (s *scanner) logsWithRecords(ctx context.Context) (logs []offsetRange, _ error) {
-	all := s.topics.Partitions(s.leaders.Topic)
+func (s *scanner) logsWithRecords(ctx context.Context, all []ids.TopicPartition) (logs []offsetRange, _ error) {
 	listed := admin.Position{}.Resolve(ctx, s.leaders.Client, s.topics, all)
 	for _, tp := range all {
 		r := listed[tp]
@@ -61,22 +63,23 @@ func (s *scanner) logsWithRecords(ctx context.Context) (logs []offsetRange, _ er
 			return nil, fmt.Errorf("partition %d: %w", tp.Partition, r.Err)
 		}
 		if r.Start < r.End {
-			logs = append(logs, offsetRange{tp.Partition, r.Start, r.End, math.MaxInt})
+			logs = append(logs, offsetRange{partition: tp.Partition, from: r.Start, to: r.End, maxRecords: math.MaxInt})
 		}
 	}
 	return logs, nil
 }
 
-// scan calls visit for one record at a time, in the order of each range. A range ends early at an open transaction.
+// scan calls visit for one record at a time, in the order of each range. It moves the ranges past what it has read.
 func (s *scanner) scan(ctx context.Context, ranges []offsetRange, fetchBytes int32, visit func(*record.Record) error) error {
 	var visiting sync.Mutex
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(parallelFetches)
-	for _, part := range ranges {
+	for i := range ranges {
+		part := &ranges[i]
 		group.Go(func() error {
 			var records record.Reader
 			for part.from < part.to && part.maxRecords > 0 {
-				fetched, err := s.fetch(ctx, &part, fetchBytes)
+				fetched, err := s.fetch(ctx, part, fetchBytes)
 				visiting.Lock()
 				for records.Reset(fetched); err == nil && part.maxRecords > 0 && records.Next(); part.maxRecords-- {
 					err = visit(&records.Record)
@@ -96,18 +99,22 @@ func (s *scanner) scan(ctx context.Context, ranges []offsetRange, fetchBytes int
 func (s *scanner) fetch(ctx context.Context, part *offsetRange, fetchBytes int32) (fetched record.Fetched, err error) {
 	err = s.leaders.Do(ctx, part.partition, scanWait, func(leader *kgo.Broker, at logread.Position) (err error) {
 		at.Offset, at.MaxBytes = part.from, fetchBytes
-		answers, _ := logread.Reader{Send: admin.FetchSender(leader), Committed: true, MaxBytes: fetchBytes, Wait: fetchWait}.Fetch(ctx, at)
-		if fetched, err = record.Take(&answers[0], true, false); err != nil {
+		committed := !part.isHeld
+		answers, _ := logread.Reader{Send: admin.FetchSender(leader), Committed: committed, MaxBytes: fetchBytes, Wait: fetchWait}.Fetch(ctx, at)
+		if fetched, err = record.Take(&answers[0], committed, false); err != nil {
 			return err
 		}
-		if stable := answers[0].LastStableOffset; stable >= 0 {
-			part.to = min(part.to, stable)
-		}
-		if fetched.To == part.from && part.from < part.to {
+		stable := answers[0].LastStableOffset
+		if committed && 0 <= stable && stable <= fetched.To && stable < answers[0].HighWatermark {
+			part.isHeld = true
+		} else if fetched.To == part.from {
 			return logread.ErrNoRecords
 		}
 		fetched.To = min(fetched.To, part.to)
 		part.from = fetched.To
+		if committed {
+			part.decided = fetched.To
+		}
 		return nil
 	})
 	return fetched, err

@@ -167,6 +167,7 @@ func (f *flags) run(cmd *cobra.Command, topic string) error {
 	}
 	cli.WarnOfInternalTopics(cmd, topic)
 	p.placement = &placement{ctx: cmd.Context(), cl: cl, topic: topic, partitions: p.partitions, chosen: settings.partitioner}
+	p.placement.writesAreVisible = !settings.dryRun && f.acks != "0" && f.acks != "1"
 	p.placement.notice = func(format string, args ...any) { command.Warn(cmd, fmt.Sprintf(format, args...)) }
 	progress := withProgress(in)
 	input.Reader = progress

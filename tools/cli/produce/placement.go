@@ -6,12 +6,19 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor/tools/admin/keyhash"
 )
+
+// indexAge is the time after which placement reads what other clients have written since. The input may have no end.
+const indexAge = time.Second
+
+// errAwaitsWrites means that a line must be parsed again when all earlier ones are written, so that the index has them.
+var errAwaitsWrites = errors.New("earlier lines are not written yet")
 
 // placement chooses the partitions of keys on a topic that may be compacted, so that a record replaces the key's last one.
 // It reads a sample of the topic at the first key. It reads the whole topic at the first tombstone, or if no partitioner
@@ -23,12 +30,17 @@ type placement struct {
 	partitions int32
 	chosen     keyhash.Partitioner // with --partitioner, or else ""
 	notice     func(format string, args ...any)
+	// writesAreVisible says that a reader sees each line that the writer has finished.
+	writesAreVisible bool
 
-	rules       *topicRules         // nil until the first key
-	partitioner keyhash.Partitioner // "" if none fits
-	index       *keyhash.Index
-	unreadable  error // why the topic's keys cannot be read
-	// hasUnindexed says that this command has placed values before the index was read, which may therefore lack them.
+	rules            *topicRules         // nil until the first key
+	partitioner      keyhash.Partitioner // "" if none fits
+	index            *keyhash.Index
+	indexedAt        time.Time
+	hasUnwritten     bool  // lines were placed since the last errAwaitsWrites
+	unreadable       error // why the topic's keys cannot be read
+	toldOfUnreadable bool
+	// hasUnindexed says that the index may lack values that this command has placed before it was read.
 	hasUnindexed bool
 	unmatched    int // tombstones whose key has no value
 	found        []int32
@@ -44,20 +56,27 @@ func (p *placement) place(lines []line, l line) ([]line, error) {
 	if p.rules == nil {
 		p.begin()
 	}
-	switch {
-	case p.rules.isKnown && !p.rules.compacted:
+	if p.rules.isKnown && !p.rules.compacted {
 		return append(lines, l), nil
+	}
+	if needsIndex := l.value == nil || p.partitioner == "" && p.rules.isKnown; needsIndex {
+		if err := p.updateIndex(); err != nil {
+			return lines, err
+		}
+	}
+	p.hasUnwritten = true
+	switch {
 	case l.value == nil:
 		return p.placeTombstone(lines, l)
 	case p.partitioner == "" && !p.rules.isKnown:
 		l.partition = keyhash.Murmur2.Partition(l.key, p.partitions)
-	case p.partitioner == "" && p.readIndex() != nil:
+	case p.partitioner == "" && p.index == nil:
 		return lines, p.refusal()
 	case p.partitioner != "":
 		l.partition = p.partitioner.Partition(l.key, p.partitions)
 	}
 	if p.index == nil {
-		p.hasUnindexed = true
+		p.hasUnindexed = !p.writesAreVisible
 		return append(lines, l), nil
 	}
 	p.found = p.index.Partitions(p.found[:0], l.key)
@@ -86,14 +105,23 @@ func (p *placement) begin() {
 	}
 }
 
-func (p *placement) readIndex() error {
-	if p.index == nil && p.unreadable == nil {
-		index, err := keyhash.ReadIndex(p.ctx, p.cl, p.topic)
-		if p.unreadable = err; err == nil {
-			p.index = index
-		}
+// updateIndex leaves no index if the topic cannot be read. Its only error is errAwaitsWrites.
+func (p *placement) updateIndex() error {
+	if p.unreadable != nil || time.Since(p.indexedAt) < indexAge {
+		return nil
 	}
-	return p.unreadable
+	if p.hasUnwritten {
+		p.hasUnwritten = false
+		return errAwaitsWrites
+	}
+	if p.index == nil {
+		p.index = keyhash.NewIndex()
+	}
+	if p.unreadable = p.index.Update(p.ctx, p.cl, p.topic); p.unreadable != nil {
+		p.index = nil
+	}
+	p.indexedAt = time.Now()
+	return nil
 }
 
 func (p *placement) refusal() error {
@@ -106,15 +134,15 @@ func (p *placement) refusal() error {
 }
 
 func (p *placement) placeTombstone(lines []line, l line) ([]line, error) {
-	wasUnreadable := p.unreadable != nil
 	p.found = p.found[:0]
-	switch err := p.readIndex(); {
-	case err == nil:
+	switch {
+	case p.index != nil:
 		p.found = p.index.Partitions(p.found, l.key)
 	case p.chosen == "" && p.partitions > 1:
 		return lines, p.refusal()
-	case !wasUnreadable:
-		p.notice("not checked whether the topic has the keys of the tombstones: %v", err)
+	case !p.toldOfUnreadable:
+		p.toldOfUnreadable = true
+		p.notice("not checked whether the topic has the keys of the tombstones: %v", p.unreadable)
 	}
 	if p.index != nil && len(p.found) == 0 && !p.hasUnindexed {
 		p.unmatched++

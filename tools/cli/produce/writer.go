@@ -89,7 +89,7 @@ func (w *Writer) Run(ctx context.Context, cl *kgo.Client, input Input) Outcome {
 	}
 	input.limit = sync.OnceValue(func() Limit { return w.lineLimit(reading, input.isJSON) })
 	w.used = make(chan []line, 2*readAhead)
-	input.used, input.memory = w.used, new(slabs)
+	input.used, input.memory, input.progress = w.used, new(slabs), make(chan struct{}, 1)
 	var unread int
 	var readErr error
 	groups := make(chan []line, readAhead)
@@ -101,6 +101,9 @@ func (w *Writer) Run(ctx context.Context, cl *kgo.Client, input Input) Outcome {
 		if w.outcome.Stopped == nil {
 			w.outcome.Stopped = w.write(sending, w.gather(group, groups))
 			input.memory.finished.Store(int64(w.tried))
+			if len(input.progress) == 0 {
+				input.progress <- struct{}{}
+			}
 		} else if len(group) > 0 {
 			w.outcome.Next = w.tried + 1
 		}
