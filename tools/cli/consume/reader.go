@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregorbroker/gregor/internal/sleep"
 	"github.com/gregorbroker/gregor/protocol/logread"
 	"github.com/gregorbroker/gregor/tools/admin"
 	"github.com/gregorbroker/gregor/tools/admin/byleader"
@@ -89,9 +90,10 @@ type reader struct {
 	toldOfHeld    bool
 
 	cursors      map[partition]*cursor
-	links        map[int32]*link    // by broker
-	seen         map[partition]bool // partitions that have or had a cursor
-	leaderless   map[string]string  // by topic: its partitions without a leader, with the fix
+	links        map[int32]*link     // by broker
+	resumeAt     map[int32]time.Time // by broker: the end of the pause that a quota demands
+	seen         map[partition]bool  // partitions that have or had a cursor
+	leaderless   map[string]string   // by topic: its partitions without a leader, with the fix
 	fetchedBytes int64
 	refreshedAt  time.Time
 	errs         []error // of partitions that were not read completely
@@ -102,7 +104,7 @@ type offsetRange struct{ from, to int64 }
 // run prints what it can, and then returns the errors of all partitions.
 func (r *reader) run(ctx context.Context) error {
 	r.cursors, r.seen = map[partition]*cursor{}, map[partition]bool{}
-	r.leaderless, r.links = map[string]string{}, map[int32]*link{}
+	r.leaderless, r.links, r.resumeAt = map[string]string{}, map[int32]*link{}, map[int32]time.Time{}
 	defer func() {
 		for _, k := range r.links {
 			k.close()
@@ -162,14 +164,21 @@ func (r *reader) Request(broker int32, cursors []*cursor) byleader.Request[*curs
 		req.cursors = append(req.cursors, *c)
 	}
 	var results []result
+	var sentAt, resumeAt time.Time
+	pause := time.Until(r.resumeAt[broker])
 	return byleader.Request[*cursor]{
 		Cursors: cursors,
 		Send: func(ctx context.Context) {
+			sleep.For(ctx, pause) // the wait for a quota does not count for the timeout
 			ctx, cancel := context.WithTimeout(ctx, r.timeout)
 			defer cancel()
-			results = req.send(ctx)
+			var throttle time.Duration
+			sentAt = time.Now()
+			results, throttle = req.send(ctx)
+			resumeAt = time.Now().Add(throttle)
 		},
-		Take: func(ctx context.Context, sentAt time.Time, askAhead func()) error {
+		Take: func(ctx context.Context, _ time.Time, askAhead func()) error {
+			r.resumeAt[broker] = resumeAt
 			return r.take(ctx, results, sentAt, askAhead)
 		},
 	}

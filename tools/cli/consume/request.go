@@ -55,19 +55,20 @@ func (l logOffsets) isTruncatedBefore(offset int64) bool {
 	return l.epochEnd >= 0 && l.epochEnd < offset
 }
 
-func (q request) send(ctx context.Context) (results []result) {
+// send also returns the pause that a quota demands.
+func (q request) send(ctx context.Context) (results []result, throttle time.Duration) {
 	var positions []logread.Position
 	for _, c := range q.cursors {
 		results = append(results, result{partition: c.partition, epoch: c.epoch, next: c.next})
 		positions = append(positions, logread.Position{Topic: c.topic, TopicID: c.topicID, Partition: c.id, LeaderEpoch: c.epoch, Offset: c.next, MaxBytes: q.partitionBytes})
 	}
 	if q.cursors[0].listed {
-		q.fetch(ctx, positions, results)
+		throttle = q.fetch(ctx, positions, results)
 	} else {
 		q.list(ctx, positions, results)
 		q.findEpochEnds(ctx, positions, results)
 	}
-	return results
+	return results, throttle
 }
 
 func (q request) list(ctx context.Context, positions []logread.Position, results []result) {
@@ -107,7 +108,7 @@ func (q request) findEpochEnds(ctx context.Context, positions []logread.Position
 	}
 }
 
-func (q request) fetch(ctx context.Context, positions []logread.Position, results []result) {
+func (q request) fetch(ctx context.Context, positions []logread.Position, results []result) time.Duration {
 	answers, throttle := q.Fetch(ctx, positions...)
 	moved := throttle > 0
 	for i, a := range answers {
@@ -124,4 +125,5 @@ func (q request) fetch(ctx context.Context, positions []logread.Position, result
 			results[i].err = logread.ErrNoRecords
 		}
 	}
+	return throttle
 }
