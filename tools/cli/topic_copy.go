@@ -57,6 +57,9 @@ Records keep their partitions. With another number of partitions, with --partiti
 if keys get new schema ids, each key goes where its producers would send it. Its records
 keep their order; those from different partitions are ordered by their timestamps.
 
+A time in --from or --until is compared with the timestamp of each record. So if timestamps
+are out of order, the copy differs from 'gregor consume', which prints a range of offsets.
+
 TARGET gets its final settings after the last record, and no client may write to it before.
 Repeat an interrupted command: it compares what TARGET has, and adds the rest.
 
