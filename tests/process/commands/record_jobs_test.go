@@ -115,7 +115,7 @@ func TestATombstoneReachesItsKey(t *testing.T) {
 	p.run("consume mixed --latest").want(0, `^$`, `^$`)
 
 	p.proxy.Inject(faultproxy.Fault{Key: kmsg.Fetch, Error: kerr.TopicAuthorizationFailed})
-	p.runWithInput("key1:NULL\n", "produce crc32"+keyed).want(1, `0 records`, `stopped before line 1.*lacks READ.*--partitioner`)
+	p.runWithInput("key1:NULL\n", "produce crc32"+keyed).want(1, `0 records`, `stopped before line 1.*needs READ.*--partitioner`)
 	p.runWithInput("key1:NULL\n", "produce crc32 --partitioner crc32"+keyed).want(0, `1 record`, `not checked whether the topic has the keys`)
 }
 

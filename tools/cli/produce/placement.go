@@ -127,7 +127,7 @@ func (p *placement) updateIndex() error {
 func (p *placement) refusal() error {
 	cause := p.unreadable
 	if errors.Is(cause, kerr.TopicAuthorizationFailed) {
-		cause = errors.New("the user lacks READ on it")
+		cause = errors.New("the user needs READ on it")
 	}
 	return placementError{fmt.Errorf("a key must go to the partition in which topic %s has it, and that is unknown: %v; "+
 		"name the --partitioner of the topic's producers: %s", p.topic, cause, keyhash.Help)}

@@ -36,7 +36,7 @@ const (
 // errUnanswered is the result of a record that a broker may have written or not.
 var errUnanswered = errors.New("not acknowledged")
 
-var errRecreated = errors.New("the topic was deleted and created again, so it lacks the earlier lines")
+var errRecreated = errors.New("the topic was deleted and created again, so the earlier lines are gone")
 
 // sender sends one round of records at a time, as one batch for each partition, and waits for their results. No later record
 // is sent before the round has ended, so refused records can be sent again in their order. It builds the batches itself,
