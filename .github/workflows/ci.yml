@@ -25,7 +25,7 @@ jobs:
       - uses: actions/checkout@v4
       - uses: actions/setup-go@v5
         with:
-          go-version: "1.26"
+          go-version: "1.27"
       - run: CI='' make ${{ matrix.target }} # with CI, the tests that need Linux would fail for their skips
   windows:
     runs-on: windows-latest
@@ -37,6 +37,6 @@ jobs:
       - uses: actions/checkout@v4
       - uses: actions/setup-go@v5
         with:
-          go-version: "1.26"
+          go-version: "1.27"
       # `make windows` runs the same packages under Wine.
       - run: go test -short -timeout 40m ./tests/process/windows ./storage/... ./internal/neterr ./gregortest ./tests/process/library

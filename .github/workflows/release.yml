@@ -9,7 +9,7 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 120
     container:
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       options: --privileged --init --volume /tmp --volume /var/lib/containers # the tests create namespaces and mounts
     steps:
       - uses: actions/checkout@v4

@@ -1,7 +1,7 @@
 // A module of its own keeps these libraries out of the programs that import gregor.
 module apps
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/IBM/sarama v1.62.0
