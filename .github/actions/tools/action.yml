@@ -7,7 +7,7 @@ runs:
       run: |
         git config --global --add safe.directory "$GITHUB_WORKSPACE"
         apt-get -qq update
-        apt-get -qq install --no-install-recommends bzip2 default-jdk-headless iproute2 iptables maven podman runc python3-venv
+        apt-get -qq install --no-install-recommends bzip2 iproute2 iptables maven podman runc
     # With cgroup v2, a group that contains processes cannot give controllers to its children, which containerd needs.
     - shell: bash
       run: |
@@ -22,7 +22,14 @@ runs:
         exit 1
     - uses: actions/setup-node@v4
       with:
-        node-version: 20
+        node-version: 26
+    - uses: actions/setup-python@v5
+      with:
+        python-version: "3.15"
+    - uses: actions/setup-java@v4
+      with:
+        distribution: temurin
+        java-version: 25
     - uses: mamba-org/setup-micromamba@v2
       with:
         init-shell: none

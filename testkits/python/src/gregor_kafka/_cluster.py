@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final
 from ._process import Process
 
 if TYPE_CHECKING:
-    from typing_extensions import Self
+    from typing import Self
 
 CLIENTS: Final = 0
 """The peer that stands for all clients in ``cut`` and ``slow``."""

@@ -5,7 +5,7 @@
   <version>1</version>
   <dependencies>
     <dependency>
-      <groupId>org.slf4j</groupId><artifactId>slf4j-simple</artifactId><version>2.0.17</version>
+      <groupId>org.slf4j</groupId><artifactId>slf4j-simple</artifactId><version>2.0.20</version>
     </dependency>
     <dependency>
       <groupId>org.apache.flink</groupId><artifactId>flink-clients</artifactId><version>2.2.1</version>
