@@ -3,8 +3,6 @@
 The wheels of a release do not use this backend: deploy/packages/testkits adds finished programs to them.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"regexp"
 	"slices"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/node/faultnet"
 	"github.com/gregorbroker/gregor/protocol/logread"
@@ -23,6 +25,7 @@ import (
 	"github.com/gregorbroker/gregor/tests/rig"
 	"github.com/gregorbroker/gregor/tests/rig/testseed"
 	"github.com/gregorbroker/gregor/tools/admin"
+	"github.com/gregorbroker/gregor/tools/admin/config"
 	"github.com/gregorbroker/gregor/tools/admin/dial"
 	"github.com/gregorbroker/gregor/tools/admin/keyhash"
 	"github.com/gregorbroker/gregor/tools/cli"
@@ -471,6 +474,31 @@ func TestCopyContinuesAfterTheSourceHasLostRecords(t *testing.T) {
 		s.topic("copy t foreign", 1, `another client has written it.*Delete that topic`)
 		s.topic("copy t copy", 0, `no longer has are kept: 3.*31 records copied`)
 		s.wantValues("copy", strings.Join(want, " ")+" last")
+	})
+}
+
+func TestContinuedCopyGetsTheSettingsOfAnUninterruptedOne(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		s, other := startSites(t, withTopicT(), rig.Options{Nodes: 3})
+		open := s.begin("x", "last")
+		s.topic("copy t late", 1, `incomplete`)
+		s.topic("copy t late --to other --no-schemas", 1, `incomplete`)
+		s.Must(open.EndTransaction(s.Ctx, kgo.TryCommit))
+		for flags, site := range map[string]*backedUp{"": s.backedUp, " --to other --no-schemas": other.backedUp} {
+			var own []map[string]string
+			for _, name := range []string{"late", "whole"} {
+				s.topic("copy t "+name+flags, 0, `1 record copied`)
+				settings, err := config.Get(s.Ctx, site.Client, config.Resource{Kind: kmsg.ConfigResourceTypeTopic, Name: name}, false)
+				s.Must(err)
+				own = append(own, settings)
+			}
+			if !maps.Equal(own[0], own[1]) || own[0]["retention.ms"] != "" {
+				t.Errorf("%s: %v instead of %v", flags, own[0], own[1])
+			}
+		}
+		if got := other.setting("whole", "min.insync.replicas"); got != "2" {
+			t.Errorf("with three replicas, min.insync.replicas is %s", got)
+		}
 	})
 }
 

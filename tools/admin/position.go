@@ -3,6 +3,7 @@ package admin
 import (
 	"cmp"
 	"context"
+	"math"
 	"strconv"
 	"strings"
 	"time"
@@ -44,6 +45,18 @@ func ParsePosition(flag, text string) (Position, error) {
 // a plus sign marks those.
 func isEpochMs(text string) bool {
 	return len(text) == 13 && text[0] != '0' && strings.Trim(text, "0123456789") == ""
+}
+
+// MayBeEpochSeconds reports whether a number is a time from 2001 to 2038, as 'date +%s' prints it. The largest int32 is left out,
+// because it often stands for "all".
+func MayBeEpochSeconds(n int64) bool { return n > 1_000_000_000 && n < math.MaxInt32 }
+
+// CheckUntil rejects an offset of --until that would select everything, because it is meant as a time. The offset may be nil.
+func CheckUntil(until *int64, highestEnd int64) error {
+	if until != nil && *until > highestEnd && MayBeEpochSeconds(*until) {
+		return human.Usage("--until %d is after the end of each partition: if it is a time in seconds, write %[1]d000, and otherwise latest", *until)
+	}
+	return nil
 }
 
 // OffsetText returns an offset as ParsePosition reads it.

@@ -76,6 +76,7 @@ func TestTimesMayBeEpochMilliseconds(t *testing.T) {
 	second := p.run("consume t --partition 0 --from 1 -n 1 --format %d").want(0, `^\d{13}$`, `^$`).stdout
 	p.run("consume t --from "+second).want(0, `^2\n3\n$`, `^$`)
 	p.run("consume t --partition 0 --from +"+second).want(1, `^$`, `is after its end`)
+	p.run("consume t --until "+second[:10]).want(2, `^$`, `if it is a time in seconds, write `+second)
 	p.run("topic empty t --before 1,2020-01-01").want(2, `^$`, `write one time`)
 	p.run("topic empty t --execute --before "+second).want(0, `t +0 +1 +1 +deleted\nt +1 +1 +1 +deleted`, ``)
 	p.run("consume t").want(0, `^2\n3\n$`, `^$`)
@@ -104,6 +105,11 @@ func TestATombstoneReachesItsKey(t *testing.T) {
 	p.runWithInput(withValue("old"), "produce crc32 --partitioner crc32"+keyed).want(0, `12 records`, `^$`)
 	p.runWithInput(withValue("new"), "produce crc32"+keyed).want(0, `12 records`, `^$`)
 	p.run("consume crc32 --latest").want(0, `^(new\n){12}$`, `^$`)
+	own := p.run("consume crc32 --key key1 -n 1 --format %p").stdout
+	other := map[bool]string{true: "1", false: "0"}[own == "0"]
+	p.runWithInput("key1:NULL", "produce crc32 --partition "+other+keyed).want(1, `0 records`, `the key is in partition `+own)
+	p.runWithInput("key1:NULL", "produce crc32 --dry-run --partition "+own+keyed).want(0, `1 record would be written\n$`, `^$`)
+	p.runWithInput(`{"key":"key1","value":null,"partition":`+other+`}`, "produce crc32 --input json --keep-partitions").want(0, `erases nothing`, `^$`)
 	p.runWithInput(withValue("NULL")+"typo:NULL\n", "produce crc32"+keyed).want(0, `^crc32: 13 records written; 1 tombstone erases nothing`, `^$`)
 	p.run("consume crc32 --latest").want(0, `^$`, `^$`)
 

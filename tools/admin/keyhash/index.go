@@ -11,21 +11,19 @@ import (
 	"github.com/gregorbroker/gregor/tools/admin/record"
 )
 
-// maxIndexedKeys keeps the memory of an Index below about 1 GB.
-const maxIndexedKeys = 20_000_000
-
 // Index has the partitions in which each key of a topic has a value. It stores digests, of which two collide with a chance
 // of 1 in 10^12 for each lookup. Only one goroutine may use it.
 type Index struct {
-	seed  maphash.Seed
-	first map[uint64]int32
-	more  map[uint64][]int32 // for the few keys that are in several partitions
-	next  map[int32]int64    // by partition: the offset at which Update continues
+	maxKeys int
+	seed    maphash.Seed
+	first   map[uint64]int32
+	more    map[uint64][]int32 // for the few keys that are in several partitions
+	next    map[int32]int64    // by partition: the offset at which Update continues
 }
 
-// NewIndex returns an index without keys.
-func NewIndex() *Index {
-	return &Index{seed: maphash.MakeSeed(), first: map[uint64]int32{}, more: map[uint64][]int32{}, next: map[int32]int64{}}
+// NewIndex returns an index without keys. Each million of them needs up to 50 MB.
+func NewIndex(millions int) *Index {
+	return &Index{maxKeys: millions * 1_000_000, seed: maphash.MakeSeed(), first: map[uint64]int32{}, more: map[uint64][]int32{}, next: map[int32]int64{}}
 }
 
 // Update reads the records that are new since the last call. It needs READ on the topic. An open transaction may end either
@@ -47,8 +45,8 @@ func (x *Index) Update(ctx context.Context, cl *kgo.Client, topic string) error 
 		if r.Key != nil && (r.Value != nil || r.Transaction == "") {
 			x.Set(r.Key, r.Partition, r.Value != nil)
 		}
-		if len(x.first) > maxIndexedKeys {
-			return fmt.Errorf("the topic has more than %d million keys", maxIndexedKeys/1_000_000)
+		if len(x.first) > x.maxKeys {
+			return fmt.Errorf("the topic has more than %d million keys", x.maxKeys/1_000_000)
 		}
 		return nil
 	})

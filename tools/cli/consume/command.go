@@ -181,6 +181,8 @@ func (f *flags) run(cmd *cobra.Command, topics []string) error {
 	}
 	from, err := f.parseRange()
 	switch given := cmd.Flags().Changed; {
+	case f.follow && slices.ContainsFunc(topics, func(name string) bool { return strings.Contains(name, "%") }):
+		return human.Usage("-f means --follow; use --format for a template")
 	case given("registry") && !f.decode:
 		return human.Usage("--registry needs --decode")
 	case f.timeout <= 0:
@@ -211,6 +213,9 @@ func (f *flags) run(cmd *cobra.Command, topics []string) error {
 		return f.followAsMember(ctx, topics, from, print)
 	}
 	return f.Run(func(cl *kgo.Client) (err error) {
+		if err := f.checkUntil(ctx, cl, topics); err != nil {
+			return err
+		}
 		r := reader{flags: f, cl: cl, topics: topics, start: from, print: print}
 		if f.group != "" {
 			if r.offsets, err = f.loadGroup(ctx, cl); err != nil {

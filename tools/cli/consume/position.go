@@ -1,6 +1,7 @@
 package consume
 
 import (
+	"context"
 	"fmt"
 	"math"
 	"strconv"
@@ -45,6 +46,24 @@ func (f *flags) parseRange() (from position, err error) {
 		return from, human.Usage("--until %s is before --from %s; swap them", f.until, f.from)
 	}
 	return from, nil
+}
+
+// checkUntil sends requests only for an offset that looks like a time. The reader reports the errors of topics.
+func (f *flags) checkUntil(ctx context.Context, cl *kgo.Client, topics []string) error {
+	if f.stop.kind != atOffset || !admin.MayBeEpochSeconds(f.stop.n) {
+		return nil
+	}
+	found, err := admin.DescribeTopics(ctx, cl, topics)
+	if err != nil {
+		return err
+	}
+	var highestEnd int64
+	for _, name := range topics {
+		for _, r := range (admin.Position{}).Resolve(ctx, cl, found, found.Partitions(name)) {
+			highestEnd = max(highestEnd, r.End)
+		}
+	}
+	return admin.CheckUntil(&f.stop.n, highestEnd)
 }
 
 func parsePosition(flag, text string) (position, error) {

@@ -168,6 +168,8 @@ func (f *flags) run(cmd *cobra.Command, topic string) error {
 	cli.WarnOfInternalTopics(cmd, topic)
 	p.placement = &placement{ctx: cmd.Context(), cl: cl, topic: topic, partitions: p.partitions, chosen: settings.partitioner}
 	p.placement.writesAreVisible = !settings.dryRun && f.acks != "0" && f.acks != "1"
+	p.placement.namesPartitions, p.placement.isReplay = f.keepPartitions || p.partition != anyPartition, f.keepPartitions
+	p.placement.isEmbedded = cli.IsEmbedded(cmd.Context())
 	p.placement.notice = func(format string, args ...any) { command.Warn(cmd, fmt.Sprintf(format, args...)) }
 	progress := withProgress(in)
 	input.Reader = progress
@@ -197,7 +199,7 @@ func (f *flags) printResult(cmd *cobra.Command, r result) error {
 		text = "sent; with --acks 0 the brokers do not confirm delivery"
 	}
 	if r.Unmatched > 0 {
-		text += fmt.Sprintf("; %s nothing, because the topic has no value with that key", human.Count(r.Unmatched, "tombstone erases", "tombstones erase"))
+		text += fmt.Sprintf("; %s nothing, because it finds no value with that key", human.Count(r.Unmatched, "tombstone erases", "tombstones erase"))
 	}
 	_, err := fmt.Fprintf(cmd.OutOrStdout(), "%s: %s %s\n", r.Topic, human.Count(r.Records, "record", "records"), text)
 	return err

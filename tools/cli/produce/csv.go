@@ -47,6 +47,8 @@ func openTable(in *bufio.Reader, delimiter rune, limit func() Limit) (*table, er
 		return nil, err
 	}
 	t.header, t.headerLine = slices.Clone(header), number
+	isTight := func(name string) bool { return !strings.HasPrefix(name, " ") }
+	t.rows.TrimLeadingSpace = len(header) > 1 && !slices.ContainsFunc(header[1:], isTight) && t.rows.Comma != '\t' // as in "id, name"
 	return t, t.checkHeader()
 }
 

@@ -47,6 +47,7 @@ func TestCSVAsSpreadsheetsSaveIt(t *testing.T) {
 		"tabs":          "id\tname\tprice\n007\t\"Köln, \"\"a\"\"\nb\"\t2,50\n8\t\t1;2\n",
 		"BOM and CRLF":  "\ufeff" + strings.ReplaceAll(semicolons, "\n", "\r\n"),
 		"CR":            strings.ReplaceAll(commas, "\n", "\r"),
+		"blanks":        "id, name, price\n007, \"Köln, \"\"a\"\"\nb\", \"2,50\"\n8, , 1;2\n",
 		"sep":           "sep=;\r\n" + semicolons,
 		"empty rows":    "\n;;\n" + strings.Replace(semicolons, "\n8", "\n;;\n \n8", 1) + "\n;;\n\n",
 		"empty columns": "id ; name;price;;\n007;\"Köln, \"\"a\"\"\nb\";2,50;;\n8;;\"1;2\";;\n",

@@ -169,7 +169,7 @@ func (p *parser) finish(lines []line, l line, in *jsonRecord) ([]line, error) {
 	} else {
 		l.headers = append(l.headers, p.common...)
 	}
-	if l.key != nil && l.partition == anyPartition && p.placement != nil {
+	if l.key != nil && p.placement != nil {
 		return p.placement.place(lines, l)
 	}
 	return append(lines, l), nil

@@ -17,6 +17,13 @@ import (
 // indexAge is the time after which placement reads what other clients have written since. The input may have no end.
 const indexAge = time.Second
 
+const (
+	// The index has at most so many millions of keys. The console's runs in the process of a node.
+	commandMillions, consoleMillions = 20, 1
+	// shortScan limits the time to read the topic if somebody waits at a page, or if the partition is known already.
+	shortScan = 10 * time.Second
+)
+
 // errAwaitsWrites means that a line must be parsed again when all earlier ones are written, so that the index has them.
 var errAwaitsWrites = errors.New("earlier lines are not written yet")
 
@@ -32,6 +39,9 @@ type placement struct {
 	notice     func(format string, args ...any)
 	// writesAreVisible says that a reader sees each line that the writer has finished.
 	writesAreVisible bool
+	isEmbedded       bool
+	// namesPartitions says that each line has its partition. A replay writes even a tombstone that misses its key.
+	namesPartitions, isReplay bool
 
 	rules            *topicRules         // nil until the first key
 	partitioner      keyhash.Partitioner // "" if none fits
@@ -53,6 +63,13 @@ func (e placementError) Unwrap() error { return e.error }
 
 // place appends a record with a key once for each partition that must get it.
 func (p *placement) place(lines []line, l line) ([]line, error) {
+	if p.namesPartitions && l.value != nil {
+		p.hasUnwritten, p.hasUnindexed = true, p.hasUnindexed || p.index == nil && !p.writesAreVisible
+		if p.index != nil {
+			p.index.Set(l.key, l.partition, true)
+		}
+		return append(lines, l), nil
+	}
 	if p.rules == nil {
 		p.begin()
 	}
@@ -66,6 +83,8 @@ func (p *placement) place(lines []line, l line) ([]line, error) {
 	}
 	p.hasUnwritten = true
 	switch {
+	case p.namesPartitions:
+		return p.checkTombstone(lines, l)
 	case l.value == nil:
 		return p.placeTombstone(lines, l)
 	case p.partitioner == "" && !p.rules.isKnown:
@@ -95,7 +114,7 @@ func (p *placement) begin() {
 	switch {
 	case p.chosen != "":
 		p.partitioner = p.chosen
-	case p.partitions == 1:
+	case p.partitions == 1 || p.namesPartitions:
 		p.partitioner = keyhash.Murmur2
 	case p.rules.compacted || !p.rules.isKnown:
 		var fitting keyhash.Fitting
@@ -114,11 +133,23 @@ func (p *placement) updateIndex() error {
 		p.hasUnwritten = false
 		return errAwaitsWrites
 	}
-	if p.index == nil {
-		p.index = keyhash.NewIndex()
+	ctx, millions := p.ctx, commandMillions
+	if p.isEmbedded {
+		millions = consoleMillions
 	}
-	if p.unreadable = p.index.Update(p.ctx, p.cl, p.topic); p.unreadable != nil {
+	if p.isEmbedded || p.namesPartitions {
+		limited, cancel := context.WithTimeout(ctx, shortScan)
+		defer cancel()
+		ctx = limited
+	}
+	if p.index == nil {
+		p.index = keyhash.NewIndex(millions)
+	}
+	if p.unreadable = p.index.Update(ctx, p.cl, p.topic); p.unreadable != nil {
 		p.index = nil
+	}
+	if p.index == nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		p.unreadable = fmt.Errorf("the topic cannot be read within %v", shortScan)
 	}
 	p.indexedAt = time.Now()
 	return nil
@@ -140,9 +171,8 @@ func (p *placement) placeTombstone(lines []line, l line) ([]line, error) {
 		p.found = p.index.Partitions(p.found, l.key)
 	case p.chosen == "" && p.partitions > 1:
 		return lines, p.refusal()
-	case !p.toldOfUnreadable:
-		p.toldOfUnreadable = true
-		p.notice("not checked whether the topic has the keys of the tombstones: %v", p.unreadable)
+	default:
+		p.noticeUnchecked()
 	}
 	if p.index != nil && len(p.found) == 0 && !p.hasUnindexed {
 		p.unmatched++
@@ -158,4 +188,29 @@ func (p *placement) placeTombstone(lines []line, l line) ([]line, error) {
 		}
 	}
 	return lines, nil
+}
+
+func (p *placement) noticeUnchecked() {
+	if !p.toldOfUnreadable {
+		p.toldOfUnreadable = true
+		p.notice("not checked whether the topic has the keys of the tombstones: %v", p.unreadable)
+	}
+}
+
+// checkTombstone appends a tombstone whose line names the partition.
+func (p *placement) checkTombstone(lines []line, l line) ([]line, error) {
+	if p.index == nil {
+		p.noticeUnchecked()
+		return append(lines, l), nil
+	}
+	p.found = p.index.Partitions(p.found[:0], l.key)
+	switch {
+	case slices.Contains(p.found, l.partition) || p.hasUnindexed:
+	case len(p.found) > 0 && !p.isReplay:
+		return lines, fmt.Errorf("the key is in partition %d, so a tombstone in partition %d would erase nothing; leave out the partition", p.found[0], l.partition)
+	default:
+		p.unmatched++
+	}
+	p.index.Set(l.key, l.partition, false)
+	return append(lines, l), nil
 }

@@ -18,9 +18,6 @@ import (
 	"github.com/gregorbroker/gregor/tools/transfer/continuity"
 )
 
-// These are the years 2001 and 2038, as 'date +%s' prints them. The largest int32 is left out, because it often stands for "all".
-const minEpochSeconds, maxEpochSeconds = 1_000_000_001, math.MaxInt32
-
 // selection describes the records to copy. Timestamps need not grow with the offsets, so each record's time is checked.
 type selection struct {
 	ranges          []admin.OffsetRange // by partition
@@ -62,10 +59,7 @@ func checkOffsets(o Options, highestEnd int64) error {
 	if from := o.From.Offset; from != nil && *from > highestEnd {
 		return human.Usage("--from %d is after the end of each partition: write an offset up to %d, or a time in milliseconds", *from, highestEnd)
 	}
-	if until := o.Until.Offset; until != nil && *until > highestEnd && *until >= minEpochSeconds && *until < maxEpochSeconds {
-		return human.Usage("--until %d is after the end of each partition: if it is a time in seconds, write %[1]d000, and otherwise latest", *until)
-	}
-	return nil
+	return admin.CheckUntil(o.Until.Offset, highestEnd)
 }
 
 // checkRetention rejects records that only the target would delete. gregor keeps a record with an old timestamp for the retention

@@ -117,6 +117,9 @@ func (j *job) chooseSettings(ctx context.Context, source transfer.Settings, meta
 	if err := t.readDefaults(ctx); err != nil {
 		return err
 	}
+	if t.leaders != nil {
+		j.findHiddenDefaults(ctx, source)
+	}
 	if t.isGregor, err = runsGregor(ctx, t.Client); err != nil {
 		return err
 	}
@@ -148,6 +151,23 @@ func (t *target) readDefaults(ctx context.Context) error {
 	}
 	t.defaults = all
 	return err
+}
+
+// findHiddenDefaults keeps a continued copy from getting a default as its own setting. An own retention.ms would delete old records
+// at once, which the default keeps for a while after their arrival.
+func (j *job) findHiddenDefaults(ctx context.Context, source transfer.Settings) {
+	t, usual := &j.target, source.Inherited
+	if j.Source.Client != t.Client {
+		probe := t.spec(t.replicas, nil)
+		probe.Topic = fmt.Sprintf("%.240s-probe", t.Topic)
+		answer, _ := topic.Create(ctx, t.Client, probe, topic.How{ValidateOnly: true}) // after an error, the defaults stay unknown
+		usual = topic.SettingsOf(answer)
+	}
+	for key := range t.provisional {
+		if value, isKnown := usual[key]; isKnown {
+			t.defaults[key] = value
+		}
+	}
 }
 
 // runsGregor asks the first broker that answers.

@@ -1,7 +1,5 @@
 """Finds the program, and exchanges lines with ``gregor run``."""
 
-from __future__ import annotations
-
 import json
 import os
 import platform

@@ -1,7 +1,5 @@
 """The fixtures. pytest loads this module by its entry point."""
 
-from __future__ import annotations
-
 from collections.abc import Generator, Iterator
 from typing import Any
 
