@@ -60,6 +60,8 @@ var changes = []change{
 	{asks, "topic delete new"},
 	{previews, "topic undelete new"},
 	{asks, "topic delete new --purge"},
+	{acts, "topic copy jobs jobs-copy"},
+	{previews, "topic rename jobs-copy jobs-renamed"},
 	{acts, "acl allow User:ann read --topic other"},
 	{acts, "acl deny User:ann write --topic other"},
 	{acts, "acl remove User:ann --topic other"},

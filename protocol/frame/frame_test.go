@@ -187,16 +187,16 @@ func TestHeaderRoundTrip(t *testing.T) {
 
 func TestHeaderErrors(t *testing.T) {
 	cases := map[string]error{
-		"":                                            ErrMalformed,
-		"\x00\x03\x00\x00\x00\x00\x00":                ErrMalformed,          // the frame is too short
-		"\x00\x04\x00\x00\x00\x00\x00\x01":            ErrUnsupportedKey,     // LeaderAndIsr
-		"\x00\x5f\x00\x00\x00\x00\x00\x01":            ErrUnsupportedKey,     // 95
-		"\xff\xff\x00\x00\x00\x00\x00\x01":            ErrUnsupportedKey,     // -1
-		"\x00\x00\x00\x02\x00\x00\x00\x01":            ErrUnsupportedVersion, // Produce 2
-		"\x00\x03\x00\x0e\x00\x00\x00\x01":            ErrUnsupportedVersion, // Metadata 14
-		"\x00\x03\x00\x00\x00\x00\x00\x01\x00\x05abc": ErrMalformed,          // client id too long
-		"\x00\x03\x00\x0c\x00\x00\x00\x01\xff\xff\x80\x80\x80\x80\x08":     ErrMalformed, // 2^31 tags
-		"\x00\x03\x00\x0c\x00\x00\x00\x01\xff\xff\x80\x80\x80\x80\x80\x01": ErrMalformed, // varint of six bytes
+		"":                                                                 ErrMalformed,
+		"\x00\x03\x00\x00\x00\x00\x00":                                     ErrMalformed,          // the frame is too short
+		"\x00\x04\x00\x00\x00\x00\x00\x01":                                 ErrUnsupportedKey,     // LeaderAndIsr
+		"\x00\x5f\x00\x00\x00\x00\x00\x01":                                 ErrUnsupportedKey,     // 95
+		"\xff\xff\x00\x00\x00\x00\x00\x01":                                 ErrUnsupportedKey,     // -1
+		"\x00\x00\x00\x02\x00\x00\x00\x01":                                 ErrUnsupportedVersion, // Produce 2
+		"\x00\x03\x00\x0e\x00\x00\x00\x01":                                 ErrUnsupportedVersion, // Metadata 14
+		"\x00\x03\x00\x00\x00\x00\x00\x01\x00\x05abc":                      ErrMalformed,          // client id too long
+		"\x00\x03\x00\x0c\x00\x00\x00\x01\xff\xff\x80\x80\x80\x80\x08":     ErrMalformed,          // 2^31 tags
+		"\x00\x03\x00\x0c\x00\x00\x00\x01\xff\xff\x80\x80\x80\x80\x80\x01": ErrMalformed,          // varint of six bytes
 	}
 	for in, want := range cases {
 		if _, _, err := ParseHeader([]byte(in)); !errors.Is(err, want) {

@@ -142,16 +142,16 @@ var minIO = objectSoftware{
 func (t *c) s3Server(port string) (objectServer, func() *http.Request) {
 	endpoint := "http://127.0.0.1:" + port
 	return objectServer{endpoint, map[string]string{
-			storeURLSetting:                          "s3://" + storeBucket + "?endpoint=" + endpoint,
-			storageSetting + "aws.access.key.id":     s3KeyID,
-			storageSetting + "aws.secret.access.key": s3Secret,
-		}}, func() *http.Request {
-			r := t.request(http.MethodPut, endpoint+"/"+storeBucket, "")
-			r.Header.Set("X-Amz-Content-Sha256", "UNSIGNED-PAYLOAD")
-			keys := aws.Credentials{AccessKeyID: s3KeyID, SecretAccessKey: s3Secret}
-			t.check(v4.NewSigner().SignHTTP(r.Context(), keys, r, "UNSIGNED-PAYLOAD", "s3", "us-east-1", time.Now()))
-			return r
-		}
+		storeURLSetting:                          "s3://" + storeBucket + "?endpoint=" + endpoint,
+		storageSetting + "aws.access.key.id":     s3KeyID,
+		storageSetting + "aws.secret.access.key": s3Secret,
+	}}, func() *http.Request {
+		r := t.request(http.MethodPut, endpoint+"/"+storeBucket, "")
+		r.Header.Set("X-Amz-Content-Sha256", "UNSIGNED-PAYLOAD")
+		keys := aws.Credentials{AccessKeyID: s3KeyID, SecretAccessKey: s3Secret}
+		t.check(v4.NewSigner().SignHTTP(r.Context(), keys, r, "UNSIGNED-PAYLOAD", "s3", "us-east-1", time.Now()))
+		return r
+	}
 }
 
 var azurite = objectSoftware{
@@ -165,11 +165,11 @@ var azurite = objectSoftware{
 		cmd.Env = append(cmd.Env, "AZURITE_ACCOUNTS="+azureAccount+":"+azureKey)
 		endpoint := "http://127.0.0.1:" + port + "/" + azureAccount
 		return objectServer{endpoint, map[string]string{
-				storeURLSetting:                      "azure://" + azureAccount + "/" + storeBucket + "?endpoint=" + endpoint,
-				storageSetting + "azure.account.key": azureKey,
-			}}, func() *http.Request {
-				return t.request(http.MethodPut, endpoint+"/"+storeBucket+"?restype=container&"+azureSAS(), "")
-			}
+			storeURLSetting:                      "azure://" + azureAccount + "/" + storeBucket + "?endpoint=" + endpoint,
+			storageSetting + "azure.account.key": azureKey,
+		}}, func() *http.Request {
+			return t.request(http.MethodPut, endpoint+"/"+storeBucket+"?restype=container&"+azureSAS(), "")
+		}
 	},
 }
 
@@ -195,10 +195,10 @@ var fakeGCS = objectSoftware{
 		endpoint := "http://127.0.0.1:" + port
 		cmd.Args = append(cmd.Args, "-scheme=http", "-host=127.0.0.1", "-port="+port, "-backend=memory", "-external-url="+endpoint, "-log-level=error")
 		return objectServer{endpoint, map[string]string{
-				storeURLSetting:                         "gs://" + storeBucket + "?endpoint=" + endpoint,
-				storageSetting + "gcs.credentials.json": `{"access_token":"test-token"}`,
-			}}, func() *http.Request {
-				return t.request(http.MethodPost, endpoint+"/storage/v1/b", `{"name":"`+storeBucket+`"}`)
-			}
+			storeURLSetting:                         "gs://" + storeBucket + "?endpoint=" + endpoint,
+			storageSetting + "gcs.credentials.json": `{"access_token":"test-token"}`,
+		}}, func() *http.Request {
+			return t.request(http.MethodPost, endpoint+"/storage/v1/b", `{"name":"`+storeBucket+`"}`)
+		}
 	},
 }

@@ -33,6 +33,8 @@ var allowed = []Allowed{
 	{aboutShareGroups, `^WriteShareGroupState .*: epochs$`, `DeliveryCompleteCount$`, "A WriteShareGroupState " +
 		"always replaces DeliveryCompleteCount, as in Kafka 4.3. Kafka 4.4 keeps the stored count if the start " +
 		"offset is older, and the higher count if it is the same"},
+	{aboutLogins, `^SASLAuthenticate .*: token: (empty scope|same scope twice)$`, ``, "An OAuth token with an empty or a " +
+		"repeated scope logs in, because Keycloak issues such tokens. Kafka rejects them"},
 	{aboutRequests, `^ApiVersions .*: on the controller listener$`, `ApiKeys\[(41|50)\]`, "A controller does not " +
 		"advertise DescribeDelegationToken and DescribeUserScramCredentials. Kafka's does, but cannot answer them"},
 	{aboutRecords, `^Produce .*: null records$`, ``, "A Produce with null records is answered INVALID_RECORD. Kafka fails with an internal error and never answers"},

@@ -220,7 +220,9 @@ var beyond = []struct {
 		"For the certificates of servers, nodes and commands leave out the checks that only Java makes, such " +
 			"as that of the key usage. `init` and `doctor` warn if Java or OpenSSL would reject such a chain.",
 		"Revocation lists come from [a file](security.md#revoked-certificates). Java downloads them, or uses " +
-			"OCSP.",
+			"OCSP. The verdicts are Java's, except that a file with a delta list or an indirect one is invalid, and that an " +
+			"expired list still revokes until its key signs a current one. A certificate whose distribution point has a " +
+			"relative name is never accepted.",
 		"A node accepts a key store of a new authority together with its trust store, and warns. Kafka refuses this for the inter-broker listener.",
 		"Certificates with a SHA-1 signature are not accepted; Java accepts them. Java also accepts any expired certificate that is itself in the trust store; gregor does so only for authorities and self-signed certificates. A node refuses to start if its inter-broker listener has a certificate that it does not accept: issue the certificate again.",
 		"Private keys must be RSA, EC with a NIST curve, or Ed25519. Others, such as DSA, RSASSA-PSS and Ed448, are left out with a warning. A node refuses to start if a key store has only such keys, because it would lead partitions that the clients of this listener cannot reach. Trusted certificates that Go cannot read are left out with a warning.",

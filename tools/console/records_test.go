@@ -144,7 +144,7 @@ func testRecordPositions(t *testing.T, c *gregortest.Cluster, cl *kgo.Client) {
 
 	b.records("/topics/plain/records?from=start").hasValues(counting(0, 49)...).follow("Newer").hasValues(counting(50, 99)...).follow("Older").hasValues(counting(0, 49)...)
 	b.records("/topics/plain/records?from=2020-01-01+00:01:55").hasValues(counting(115, 120)...).follow("Older").hasValues(counting(65, 114)...)
-	b.records("/topics/plain/records?partition=1&from=38").hasValues("115", "118").has("--partition 1 --from 38 --count 2").follow("39").has("Partition 1, offset 39", "118")
+	b.records("/topics/plain/records?partition=1&from=38").hasValues("115", "118").has("--partition 1 --committed=false --from 38 --count 2").follow("39").has("Partition 1, offset 39", "118")
 	b.records("/topics/plain/records?from=1000").has("No records here").follow("Older").hasValues(counting(71, 120)...)
 
 	b.get("/topics/missing/records").is(http.StatusNotFound)
