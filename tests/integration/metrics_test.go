@@ -192,7 +192,7 @@ func wantAges(c *rig.Rig, node int, stamps ...time.Time) {
 func TestLagInSeconds(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
 		c := startMonitored(t, rig.Options{Nodes: 2, Controllers: 1, Properties: map[string]string{"offsets.topic.replication.factor": "1",
-			"transaction.state.log.replication.factor": "1", "transaction.state.log.min.isr": "1"}, ACLs: []rig.ACL{
+			"transaction.state.log.replication.factor": "1", "transaction.state.log.min.isr": "1", "gregor.http.allow.anonymous": "true"}, ACLs: []rig.ACL{
 			{User: "*", Operation: "All", Resource: "Topic", Name: "*"}, {User: "*", Operation: "All", Resource: "Group", Name: "*"}, {User: "*", Operation: "All", Resource: "TransactionalId", Name: "*"}}})
 		cl, ctx := c.NewClient(), c.Ctx
 		c.CreateTopic("orders", nil, []int32{1}, []int32{2}, []int32{2}, []int32{1})
