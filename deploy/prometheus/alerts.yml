@@ -280,7 +280,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Over 1 GiB of {{ $labels.topic }} exceed the default retention, and are kept: {{ $labels.reason }} {{ $labels.sharegroup }}"
-          runbook: docs/guide/queues.md#retention
+          runbook: docs/guide/troubleshooting.md#groups-and-queues
       - alert: GregorDeadLettersWait
         expr: sum by (job, sharegroup) (gregor_sharegroup_dead_letters_waiting) > 0
         for: 5m

@@ -73,7 +73,7 @@ func startGuardedNode(t *testing.T) *guardedNode {
 		"ssl.truststore.location": filepath.Join(n.dir, "trusted"), "gregor.ssl.crl.location": filepath.Join(n.dir, "lists"),
 		"sasl.oauthbearer.clock.skew.seconds": "0",
 		"delegation.token.secret.key":         "key", "gregor.registry.listener": "https://" + n.registry,
-		"gregor.http.listener": n.metrics, "gregor.http.ssl.enable": "true", "listener.name.http.ssl.client.auth": "required",
+		"gregor.http.listener": n.metrics, "gregor.http.allow.anonymous": "true", "gregor.http.ssl.enable": "true", "listener.name.http.ssl.client.auth": "required",
 	})
 	maps.Copy(props, plainLogins(`user_ann="secret" scramUsers="true";`))
 	props["listener.name.plaintext.ssl.client.auth"], props["listener.name.controller.ssl.client.auth"] = "required", "required"

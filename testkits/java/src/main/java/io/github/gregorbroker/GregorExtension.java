@@ -38,6 +38,7 @@ final class GregorExtension implements BeforeAllCallback, ParameterResolver, Aft
     }
 
     @Override
+    @SuppressWarnings("deprecation") // JUnit 5 has no computeIfAbsent
     public KafkaCluster resolveParameter(ParameterContext parameter, ExtensionContext context) {
         refuseSpring(context.getRequiredTestClass());
         ExtensionContext annotated = closestAnnotated(context);
