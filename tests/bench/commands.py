@@ -21,7 +21,7 @@ RECORDS = {100: 1_000_000, 100_000: 2_000}  # by the bytes of a value
 
 def write_lines(path: Path, size: int) -> None:
     """Writes keys and JSON values, of which one in 1,000 is paid."""
-    draw = random.Random(1)  # noqa: S311 - the text only has to vary
+    draw = random.Random(1)
     text = " ".join("".join(draw.choices(string.ascii_lowercase, k=draw.randint(3, 9))) for _ in range(50_000))
     with path.open("w") as out:
         for i in range(RECORDS[size]):
@@ -33,7 +33,7 @@ def write_lines(path: Path, size: int) -> None:
 def run(line: str) -> tuple[float, float]:
     """Returns the CPU time of a whole pipeline, and its duration, in seconds."""
     before, began = resource.getrusage(resource.RUSAGE_CHILDREN), time.monotonic()
-    subprocess.run(["/bin/bash", "-o", "pipefail", "-c", line], check=True, stdout=subprocess.DEVNULL)  # noqa: S603
+    subprocess.run(["/bin/bash", "-o", "pipefail", "-c", line], check=True, stdout=subprocess.DEVNULL)
     after = resource.getrusage(resource.RUSAGE_CHILDREN)
     return after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime, time.monotonic() - began
 
@@ -80,7 +80,7 @@ def main() -> None:
         address = f"127.0.0.1:{free.getsockname()[1]}"
     with tempfile.TemporaryDirectory() as folder:
         command = [gregor, "--data", f"{folder}/data", "--listen", address]
-        with subprocess.Popen(command, stdout=subprocess.DEVNULL) as node:  # noqa: S603
+        with subprocess.Popen(command, stdout=subprocess.DEVNULL) as node:
             try:
                 run(f"for try in $(seq 50); do {gregor} topic list -b {address} 2> /dev/null && exit; sleep 0.2; done; exit 1")
                 measure(gregor, address, Path(folder), wanted)
