@@ -213,7 +213,7 @@ const magicAt = 16
 func (p *produceCall) append(n int, t *kmsg.ProduceRequestTopic, in *kmsg.ProduceRequestTopicPartition, out *kmsg.ProduceResponseTopicPartition) {
 	var seen *partlog.Inspection
 	part, v, err := p.check(t, in)
-	if part != nil { // refused records count too, so that doctor can name their topic
+	if part != nil && len(in.Records) > 0 { // refused records count too, so that doctor can name their topic
 		p.c.Conn.Usage.Transferred(p.c.Received, part.TP().Topic, len(in.Records), 0)
 	}
 	if err == nil {

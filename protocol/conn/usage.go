@@ -12,13 +12,20 @@ import (
 
 // Usage returns what the clients have done recently, on the listeners that have quotas.
 func (s *Server) Usage(wanted extensions.UsageRequest) []extensions.UsagePeriod {
+	return s.usage.Report(time.Now(), s.openMeters(), wanted)
+}
+
+// TakeUses returns and forgets which clients have used which topics since the last call.
+func (s *Server) TakeUses() []usage.TopicUse { return s.usage.TakeUses(time.Now(), s.openMeters()) }
+
+func (s *Server) openMeters() []*usage.Meter {
 	s.mu.Lock()
+	defer s.mu.Unlock()
 	open := make([]*usage.Meter, 0, len(s.conns))
 	for c := range s.conns {
 		open = append(open, &c.Usage)
 	}
-	s.mu.Unlock()
-	return s.usage.Report(time.Now(), open, wanted)
+	return open
 }
 
 // openMeter leaves out the listeners without quotas: those of controllers, and the node's connections to itself.

@@ -19,14 +19,13 @@ type Meter struct {
 	periodEnd time.Time
 	row       Row
 	hasID     bool
-	topics    map[string]*topicCounts
+	topics    map[string]*transfer
+	further   []transfer         // of the topics that do not fit into the map
 	committed map[uint64]int64   // see Committed
 	named     extensions.Refusal // see NameRefusal
 	// The time between these two is a part of a pause that is not counted yet. A pause can last for many periods.
 	pausedFrom, pausedUntil time.Time
 }
-
-type topicCounts struct{ in, out, requests int64 }
 
 // Open begins to count a new connection. It must precede all other calls.
 func (m *Meter) Open(t *Table, now time.Time, user, address string) {
@@ -148,32 +147,6 @@ func (m *Meter) Count(now time.Time, event extensions.UsageCounter) {
 	m.row.Counts[event]++
 }
 
-// Transferred counts the bytes of records that a request has sent to, or read from, one partition of a topic.
-func (m *Meter) Transferred(now time.Time, topic string, in, out int) {
-	if in+out == 0 {
-		return
-	}
-	m.lockAt(now)
-	defer m.mu.Unlock()
-	if m.table == nil {
-		return
-	}
-	c := m.topics[topic]
-	if c == nil && len(m.topics) >= maxPerMeter {
-		topic, c = Several, m.topics[Several]
-	}
-	if c == nil {
-		if m.topics == nil {
-			m.topics = map[string]*topicCounts{}
-		}
-		c = new(topicCounts)
-		m.topics[topic] = c
-	}
-	c.in += int64(in)
-	c.out += int64(out)
-	c.requests++
-}
-
 // Joined counts a new member of a group.
 func (m *Meter) Joined(now time.Time, group string) {
 	m.lockAt(now)
@@ -258,17 +231,10 @@ func (m *Meter) flush() {
 
 // flushLocked is flush for a caller that holds the table's lock too.
 func (m *Meter) flushLocked() {
-	if p := m.table.periodLocked(m.period); p != nil {
-		if m.row.Counts != (extensions.UsageCounts{}) {
-			p.clients.add(&m.row)
-		}
-		row := Row{UsageKey: m.row.UsageKey, Software: m.row.Software}
-		for topic, c := range m.topics {
-			row.Topic = topic
-			row.Counts = extensions.UsageCounts{extensions.BytesIn: c.in, extensions.BytesOut: c.out, extensions.Requests: c.requests}
-			p.topics.add(&row)
-		}
+	if p := m.table.periodLocked(m.period); p != nil && m.row.Counts != (extensions.UsageCounts{}) {
+		p.clients.add(&m.row)
 	}
-	m.row.Counts, m.topics = extensions.UsageCounts{}, nil
+	m.flushTransfersLocked()
+	m.row.Counts = extensions.UsageCounts{}
 	m.row.Refusal = extensions.Refusal{}
 }

@@ -29,6 +29,7 @@ type Table struct {
 
 	mu      sync.Mutex
 	periods [KeptPeriods]period // by number modulo KeptPeriods
+	uses    topicUses
 }
 
 type period struct {
@@ -37,7 +38,7 @@ type period struct {
 }
 
 // NewTable returns a table whose first period begins now.
-func NewTable(now time.Time) *Table { return &Table{began: now} }
+func NewTable(now time.Time) *Table { return &Table{began: now, uses: topicUses{}} }
 
 func (t *Table) numberAt(now time.Time) int64 { return int64(max(now.Sub(t.began), 0) / Period) }
 

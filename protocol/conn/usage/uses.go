@@ -1,0 +1,55 @@
+package usage
+
+import (
+	"maps"
+	"slices"
+	"time"
+)
+
+// Other names a sum of what exceeds a limit.
+const Other = "other"
+
+// maxUses limits the uses that have the names of their clients, between two calls of TakeUses.
+const maxUses = 1 << 14
+
+// TopicUse says when a client has last written and read a topic. A time is zero if it has not. A fetch that gets no
+// records is a read, and a follower's fetch is none.
+type TopicUse struct {
+	Topic, User, ClientID string
+	Written, Read         time.Time
+}
+
+type useKey struct{ topic, user, clientID string }
+
+// topicUses has at most maxUses entries, and one more for each topic.
+type topicUses map[useKey]TopicUse
+
+func (u topicUses) add(client *Key, t *transfer) {
+	key := useKey{t.topic, client.User, client.ClientID}
+	use, exists := u[key]
+	if !exists && len(u) >= maxUses {
+		key = useKey{t.topic, Other, Other}
+		use = u[key]
+	}
+	u[key] = TopicUse{key.topic, key.user, key.clientID, later(use.Written, t.written), later(use.Read, t.read)}
+}
+
+func later(a, b time.Time) time.Time {
+	if b.After(a) {
+		return b
+	}
+	return a
+}
+
+// TakeUses returns and forgets the uses since the last call, in no order. `open` are the meters of the open
+// connections. No used topic is missing: beyond a limit, the user and the client id are Other.
+func (t *Table) TakeUses(now time.Time, open []*Meter) []TopicUse {
+	for _, m := range open {
+		m.collect(now)
+	}
+	t.mu.Lock()
+	taken := t.uses
+	t.uses = topicUses{}
+	t.mu.Unlock()
+	return slices.Collect(maps.Values(taken))
+}
