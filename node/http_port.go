@@ -9,6 +9,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/conn/refusal"
+	"github.com/gregorbroker/gregor/protocol/conn/usage"
 )
 
 // newHTTPServer returns the function that opens the HTTP port, if there is one. The port opens before the client ports and closes
@@ -123,6 +124,9 @@ func (n *Node) sources() []monitor.Source {
 		list = append(list, monitor.ClientMetrics(of.Telemetry.Each), monitor.LostClientMetrics(of.ClientMetrics),
 			monitor.Transactions(of.Transactions.WaitingMarkers), monitor.Background(of.Replicas.Background), monitor.HeldRecords(of.Replicas.Held.List),
 			monitor.LogDirs(of.Replicas.Disks().OnlineDirs), monitor.KernelTLS(n.listeners.server.Counters().KernelTLS.Load), monitor.Registry(b.Schemas().Stats))
+		exists := func(topic string) bool { return of.Replicas.Image().Topics.ByName(topic) != nil }
+		totals := func() usage.Totals { return n.listeners.server.UsageTotals(exists) }
+		list = append(list, monitor.Usage(n.cfg.Values.String(prop.BrokerRack), totals))
 		maxGroups := int(n.cfg.Values.Int(prop.GregorMetricsGroupsMax))
 		partitions := func() int { return b.Image().Topics.PartitionCount() }
 		list = append(list, monitor.LimitPartitions(int(n.cfg.Values.Int(prop.GregorMetricsPartitionsMax)), partitions,

@@ -67,11 +67,9 @@ func (f *fetchCall) reply(interim bool) (open bool) {
 	for i := range f.reads {
 		if r := &f.reads[i]; r.part != nil && !r.unknown {
 			r.part.CountFetch(r.res.Slice.Len, f.follower, isFailedFetch(r.code))
-			if f.follower == nil && !f.repairs {
-				f.c.Conn.Usage.Transferred(f.c.Received, r.part.TP().Topic, 0, r.res.Slice.Len)
-			}
 		}
 	}
+	f.countUsage()
 	f.recordTurns()
 	head := heads.Get().(*[]byte)
 	e := fetchEncoder{f: f, dst: (*head)[:0], include: include, flexible: f.version >= 12}

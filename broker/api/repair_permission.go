@@ -2,6 +2,7 @@ package api
 
 import (
 	"fmt"
+	"strconv"
 	"strings"
 
 	"github.com/gregorbroker/gregor/protocol/conn"
@@ -13,6 +14,15 @@ const fetcherPrefix, fetcherSuffix = "broker-", "-fetcher"
 // FetcherClientID returns the client id with which a broker reads the replicas of others.
 func FetcherClientID(id ids.NodeID) string {
 	return fmt.Sprintf("%s%d%s", fetcherPrefix, id, fetcherSuffix)
+}
+
+// fetcherNode is the inverse of FetcherClientID. It returns NoNode for another id.
+func fetcherNode(clientID string) ids.NodeID {
+	id, err := strconv.ParseInt(strings.TrimSuffix(strings.TrimPrefix(clientID, fetcherPrefix), fetcherSuffix), 10, 32)
+	if err != nil {
+		return ids.NoNode
+	}
+	return ids.NodeID(id)
 }
 
 // isForRepair reports whether a broker reads as a consumer, to repair a replica or to compare a stray folder. It needs no

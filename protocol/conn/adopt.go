@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"slices"
 	"syscall"
+	"time"
 )
 
 // errRefused is what a dial of the listener's port would return.
@@ -43,6 +44,7 @@ func (s *Server) ConnectTrusted(name string) (net.Conn, error) {
 	client, server := newPipe()
 	c := s.newConn(&listener{name: name, handler: ln.handler, options: options.withDefaults()}, server)
 	c.trusted = true
+	c.Usage.OpenOwn(s.usage, time.Now())
 	if err := s.startNow(c); err != nil {
 		return nil, err
 	}

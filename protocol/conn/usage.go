@@ -16,7 +16,12 @@ func (s *Server) Usage(wanted extensions.UsageRequest) []extensions.UsagePeriod 
 }
 
 // TakeUses returns and forgets which clients have used which topics since the last call.
-func (s *Server) TakeUses() []usage.TopicUse { return s.usage.TakeUses(time.Now(), s.openMeters()) }
+func (s *Server) TakeUses() []usage.TopicUse { return s.usage.TakeUses(s.openMeters()) }
+
+// UsageTotals returns the bytes by user, topic and rack since the start, and forgets the topics that do not exist.
+func (s *Server) UsageTotals(exists func(topic string) bool) usage.Totals {
+	return s.usage.Totals(s.openMeters(), exists)
+}
 
 func (s *Server) openMeters() []*usage.Meter {
 	s.mu.Lock()
@@ -28,7 +33,7 @@ func (s *Server) openMeters() []*usage.Meter {
 	return open
 }
 
-// openMeter leaves out the listeners without quotas: those of controllers, and the node's connections to itself.
+// openMeter leaves out the listeners without quotas: those of controllers, and that of ConnectTrusted.
 func (s *Server) openMeter(m *usage.Meter, ln *listener, nc net.Conn) {
 	if ln.options.Quotas == nil {
 		return

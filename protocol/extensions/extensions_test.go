@@ -173,9 +173,9 @@ var payloads = []payload{
 	pin(servicesTag, 1000085, Services{Usage: []UsagePeriod{{9, []UsageRow{{UsageKey{"u", "c", "a", "t"}, "s", "g", UsageCounts{
 		BytesIn: 1, BytesOut: 2, Requests: 3, FailedRequests: 4, HandlerNanos: 5, ThrottleNanos: 6, OpenConnections: 7, NewConnections: 8, RefusedConnections: 9,
 		FailedLogins: 10, NewProducers: 11, ProduceRequests: 12, MetadataRequests: 13, Commits: 14, SmallCommits: 15, NewMembers: 16,
-		Writes: 17, WriteNanos: 18, Refusals: 19}, Refusal{3, 29, "t", "g"}}}}}},
+		Writes: 17, WriteNanos: 18, Refusals: 19, BytesWithoutRack: 20}, Refusal{3, 29, "t", "g"}}}}}},
 		`{"usage":[{"ms":9,"rows":[{"user":"u","clientId":"c","address":"a","topic":"t","software":"s","group":"g",`+
-			`"counts":[1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19],"refusal":{"key":3,"code":29,"topic":"t","group":"g"}}]}]}`),
+			`"counts":[1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20],"refusal":{"key":3,"code":29,"topic":"t","group":"g"}}]}]}`),
 	pin(serviceTag, 1000085, serviceUnion{Status: &StatusRequest{[]ids.NodeID{1}, new(ids.NodeID(0))}}, `{"status":{"relay":[1],"callBack":0}}`),
 	pin(servicesTag, 1000085, Services{Statuses: []NodeStatus{{1, "a", "b", "c", map[ids.NodeID]string{2: "d"}, AuditStatus{"t", 4, 3, "e"}}}},
 		`{"statuses":[{"node":1,"unanswered":"a","unknown":"b","notInSync":"c","unreached":{"2":"d"},`+

@@ -73,5 +73,6 @@ const (
 	Writes     // requests whose answer waits for replicas, and for nothing that the client has chosen to wait for
 	WriteNanos // from the arrival of each of these requests until its answer was sent
 	Refusals
+	BytesWithoutRack // of records, for Fetch requests of consumers that name no rack
 	usageCounters
 )

@@ -26,6 +26,7 @@ start_cluster() {
     cat >"$work/$id.properties" <<CONF
 process.roles=broker,controller
 node.id=$id
+broker.rack=zone-$id
 log.dirs=$work/data$id
 listeners=PLAINTEXT://localhost:9${id}92,CONTROLLER://localhost:9${id}93,SASL_SSL://localhost:9${id}94
 controller.listener.names=CONTROLLER
@@ -95,11 +96,12 @@ has_data() { api query --data-urlencode "query=$1" | jq -e 'if any(.data.result[
 # queries_of BOARD TOPIC GROUP INSTANCE prints the queries as Grafana sends them, also those of the variables.
 queries_of() {
   jq -r --arg topic "$2" --arg group "$3" --arg instance "$4" '
+    ([.templating.list[] | select(.name == "prefix").query][0] // "") as $prefix |
     .panels[].targets[].expr,
     (.templating.list[] | select(.type == "query").query | capture("^label_values\\((?<series>.*), (?<name>\\w+)\\)$") // error("unknown kind of variable")
       | "label_replace(\(.series), \"found\", \"yes\", \"\(.name)\", \".+\") and on (found) label_replace(vector(1), \"found\", \"yes\", \"\", \"\")")
     | gsub("\\$job"; "shop") | gsub("\\$topic"; $topic) | gsub("\\$group"; $group) | gsub("\\$instance"; $instance)
-    | gsub("\\$__rate_interval"; "1m")' "$1"
+    | gsub("\\$\\{prefix:raw\\}"; $prefix) | gsub("\\$__(rate_interval|range)"; "1m")' "$1"
 }
 
 # A rule for a bad state matches nothing in a healthy cluster, so only the label of the state must exist.

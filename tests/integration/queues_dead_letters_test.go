@@ -109,6 +109,9 @@ func TestDeadLettersWaitForTheirTopic(t *testing.T) {
 			return len(stats) == 1 && stats[0].OnlyCounters
 		})
 		r.awaitLetterCounts(1, 0, 0)
+		if _, text := r.b.Page("/metrics"); !strings.Contains(text, `gregor_user_bytes_in_total{topic="dlq.g",user="gregor"}`) {
+			t.Error("the letter that the broker has sent to itself is not counted")
+		}
 	})
 }
 

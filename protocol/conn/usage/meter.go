@@ -13,16 +13,19 @@ const maxPerMeter = 256
 
 // Meter counts for one connection. It is safe for concurrent use. The zero value reports to no table.
 type Meter struct {
-	mu        sync.Mutex
-	table     *Table // nil if the connection is not counted
-	period    int64  // the number of the period to which the counts belong
-	periodEnd time.Time
-	row       Row
-	hasID     bool
-	topics    map[string]*transfer
-	further   []transfer         // of the topics that do not fit into the map
-	committed map[uint64]int64   // see Committed
-	named     extensions.Refusal // see NameRefusal
+	mu         sync.Mutex
+	table      *Table // nil if the connection is not counted
+	period     int64  // the number of the period to which the counts belong
+	periodEnd  time.Time
+	row        Row
+	hasID      bool
+	isOfBroker bool // the periods leave the connection out, but its bytes count in the totals
+	rack       Rack
+	replicated int64 // bytes that the totals lack so far
+	topics     map[string]*transfer
+	further    []transfer         // of the topics that do not fit into the map
+	committed  map[uint64]int64   // see Committed
+	named      extensions.Refusal // see NameRefusal
 	// The time between these two is a part of a pause that is not counted yet. A pause can last for many periods.
 	pausedFrom, pausedUntil time.Time
 }
@@ -34,6 +37,15 @@ func (m *Meter) Open(t *Table, now time.Time, user, address string) {
 	m.beginPeriod(t.numberAt(now))
 }
 
+// ownUser is the user of a node's connections to itself, which have no login.
+const ownUser = "gregor"
+
+// OpenOwn is Open for a node's connection to itself. No report shows it, but it may write dead letters to a topic.
+func (m *Meter) OpenOwn(t *Table, now time.Time) {
+	m.Open(t, now, ownUser, "")
+	m.isOfBroker = true
+}
+
 // Close moves the last counts to the table. Later counts are dropped.
 func (m *Meter) Close(now time.Time) {
 	m.lockAt(now)
@@ -43,11 +55,13 @@ func (m *Meter) Close(now time.Time) {
 	m.table = nil
 }
 
-// SetUser names the user, also for the requests of the login.
+// SetUser names the user, also for the requests of the login. A broker keeps its name.
 func (m *Meter) SetUser(name string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.row.User = Shorten(name)
+	if !m.isOfBroker {
+		m.row.User = Shorten(name)
+	}
 }
 
 // SetClientID names the client of the following requests. A proxy may use several ids on one connection.
@@ -82,7 +96,7 @@ type Request struct {
 	Latency           time.Duration // from the arrival of the request until its answer was sent
 	Failed            bool
 	ErrorCode         int16
-	OfBroker          bool // the connection is no client's, and is no longer counted
+	OfBroker          bool // the connection is no client's, and no report shows it any more
 }
 
 // Answered counts a request.
@@ -90,7 +104,7 @@ func (m *Meter) Answered(now time.Time, r Request) {
 	m.lockAt(now)
 	defer m.mu.Unlock()
 	if r.OfBroker {
-		m.table = nil
+		m.isOfBroker = true
 	}
 	c := &m.row.Counts
 	c[extensions.Requests]++
@@ -141,10 +155,13 @@ func isWrite(key apikey.Key) bool {
 }
 
 // Count counts one event.
-func (m *Meter) Count(now time.Time, event extensions.UsageCounter) {
+func (m *Meter) Count(now time.Time, event extensions.UsageCounter) { m.Add(now, event, 1) }
+
+// Add increases a counter.
+func (m *Meter) Add(now time.Time, counter extensions.UsageCounter, n int) {
 	m.lockAt(now)
 	defer m.mu.Unlock()
-	m.row.Counts[event]++
+	m.row.Counts[counter] += int64(n)
 }
 
 // Joined counts a new member of a group.
@@ -217,7 +234,7 @@ func (m *Meter) collect(now time.Time) (open Row, isCounted bool) {
 	m.flush()
 	open = m.row
 	open.Counts[extensions.OpenConnections] = 1
-	return open, m.table != nil
+	return open, m.table != nil && !m.isOfBroker
 }
 
 // flush moves the counts to the table. The caller holds the meter's lock.
@@ -231,7 +248,7 @@ func (m *Meter) flush() {
 
 // flushLocked is flush for a caller that holds the table's lock too.
 func (m *Meter) flushLocked() {
-	if p := m.table.periodLocked(m.period); p != nil && m.row.Counts != (extensions.UsageCounts{}) {
+	if p := m.table.periodLocked(m.period); p != nil && !m.isOfBroker && m.row.Counts != (extensions.UsageCounts{}) {
 		p.clients.add(&m.row)
 	}
 	m.flushTransfersLocked()

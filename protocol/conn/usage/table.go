@@ -1,9 +1,11 @@
-// Package usage counts what the clients of a broker do, for gregor top and gregor doctor.
+// Package usage counts what the clients of a broker do, for gregor top, gregor doctor and the metrics.
 //
 // Each connection counts in its own Meter, so requests share no lock. A meter moves its counts to the broker's Table once
 // per period, when its connection ends, and before a report. The package starts no goroutine and reads no clock.
 //
-// The memory of a Table is fixed. If clients use more names than a period has rows, the smallest rows are summed under
+// Beside the periods, a Table has the Totals of bytes since the start, and the uses of topics that nobody has taken yet.
+//
+// The memory of a Table is limited. If clients use more names than a period has rows, the smallest rows are summed under
 // names such as "producer-*". The totals stay exact, and the largest clients keep their names.
 //
 // The lock of a Meter is taken before that of the Table.
@@ -23,13 +25,15 @@ const (
 	KeptPeriods = 4
 )
 
-// Table is the recent usage of one broker. It is safe for concurrent use.
+// Table is the usage of one broker. It is safe for concurrent use.
 type Table struct {
 	began time.Time
 
 	mu      sync.Mutex
 	periods [KeptPeriods]period // by number modulo KeptPeriods
 	uses    topicUses
+	users   userTotals
+	racks   rackTotals
 }
 
 type period struct {
@@ -38,7 +42,9 @@ type period struct {
 }
 
 // NewTable returns a table whose first period begins now.
-func NewTable(now time.Time) *Table { return &Table{began: now, uses: topicUses{}} }
+func NewTable(now time.Time) *Table {
+	return &Table{began: now, uses: topicUses{}, users: userTotals{index: map[userKey]int{}}, racks: rackTotals{}}
+}
 
 func (t *Table) numberAt(now time.Time) int64 { return int64(max(now.Sub(t.began), 0) / Period) }
 

@@ -24,14 +24,14 @@ type useKey struct{ topic, user, clientID string }
 // topicUses has at most maxUses entries, and one more for each topic.
 type topicUses map[useKey]TopicUse
 
-func (u topicUses) add(client *Key, t *transfer) {
-	key := useKey{t.topic, client.User, client.ClientID}
-	use, exists := u[key]
+func (u topicUses) add(use TopicUse) {
+	key := useKey{use.Topic, use.User, use.ClientID}
+	before, exists := u[key]
 	if !exists && len(u) >= maxUses {
-		key = useKey{t.topic, Other, Other}
-		use = u[key]
+		key = useKey{use.Topic, Other, Other}
+		before = u[key]
 	}
-	u[key] = TopicUse{key.topic, key.user, key.clientID, later(use.Written, t.written), later(use.Read, t.read)}
+	u[key] = TopicUse{key.topic, key.user, key.clientID, later(before.Written, use.Written), later(before.Read, use.Read)}
 }
 
 func later(a, b time.Time) time.Time {
@@ -43,10 +43,8 @@ func later(a, b time.Time) time.Time {
 
 // TakeUses returns and forgets the uses since the last call, in no order. `open` are the meters of the open
 // connections. No used topic is missing: beyond a limit, the user and the client id are Other.
-func (t *Table) TakeUses(now time.Time, open []*Meter) []TopicUse {
-	for _, m := range open {
-		m.collect(now)
-	}
+func (t *Table) TakeUses(open []*Meter) []TopicUse {
+	keepAll(open)
 	t.mu.Lock()
 	taken := t.uses
 	t.uses = topicUses{}

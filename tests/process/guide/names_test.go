@@ -99,7 +99,7 @@ var (
 	dottedName = regexp.MustCompile(`^([a-z][a-z0-9-]*(?:\.[a-z0-9-]+)+)(?:=|$)`)
 	fileName   = regexp.MustCompile(`\.(properties|pem|key|sh|md|go|mod|xml|py|mjs)$`)
 	// otherNames look like keys of a server, but are keys of clients, features, loggers and ids.
-	otherNames = strings.Fields(`check.crcs enable.idempotence client.rack group.protocol group.remote.assignor isolation.level max.poll.interval.ms sasl.mechanism security.protocol
+	otherNames = strings.Fields(`check.crcs enable.idempotence client.rack partitioner.rack.aware group.protocol group.remote.assignor isolation.level max.poll.interval.ms sasl.mechanism security.protocol
 		transaction.timeout.ms kraft.version metadata.version broker.groups cluster.id max.poll.records fetch.min.bytes share.acquire.mode
 		share.acknowledgement.mode transaction.version mails.dlq.senders.redriven share.version values.yaml image.name external.host metrics.secret mirror.source max.request.size
 		application.id application.server num.standby.replicas session.timeout.ms heartbeat.interval.ms client.tag.zone replication.factor

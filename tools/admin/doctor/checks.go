@@ -69,6 +69,7 @@ var checks = []check{
 	{ids.OffsetsTopic, aBroker, (*examination).offsetsTopic},
 	{clientsCheck, aBroker, (*examination).clientHabits},
 	{"rejected requests", aBroker, (*examination).refusals},
+	{"the racks of consumers", aBroker, (*examination).consumerRacks},
 	{"tiered storage", aBroker, (*examination).remoteStorage},
 	{"restores", aBroker, (*examination).restores},
 	{"moves", aBroker, (*examination).slowMoves},
