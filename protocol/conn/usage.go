@@ -12,16 +12,28 @@ import (
 
 // Usage returns what the clients have done recently, on the listeners that have quotas.
 func (s *Server) Usage(wanted extensions.UsageRequest) []extensions.UsagePeriod {
+	return s.usage.Report(time.Now(), s.openMeters(), wanted)
+}
+
+// TakeUses returns and forgets which clients have used which topics since the last call.
+func (s *Server) TakeUses() []usage.TopicUse { return s.usage.TakeUses(s.openMeters()) }
+
+// UsageTotals returns the bytes by user, topic and rack since the start, and forgets the topics that do not exist.
+func (s *Server) UsageTotals(exists func(topic string) bool) usage.Totals {
+	return s.usage.Totals(s.openMeters(), exists)
+}
+
+func (s *Server) openMeters() []*usage.Meter {
 	s.mu.Lock()
+	defer s.mu.Unlock()
 	open := make([]*usage.Meter, 0, len(s.conns))
 	for c := range s.conns {
 		open = append(open, &c.Usage)
 	}
-	s.mu.Unlock()
-	return s.usage.Report(time.Now(), open, wanted)
+	return open
 }
 
-// openMeter leaves out the listeners without quotas: those of controllers, and the node's connections to itself.
+// openMeter leaves out the listeners without quotas: those of controllers, and that of ConnectTrusted.
 func (s *Server) openMeter(m *usage.Meter, ln *listener, nc net.Conn) {
 	if ln.options.Quotas == nil {
 		return
