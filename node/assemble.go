@@ -185,6 +185,9 @@ func (n *Node) assembleRoles(users *scramUsers) error {
 		NodeUser: login.PlainNodeUser(v),
 		Loggers:  n.o.Log.levels, Active: n.links.Reports, Probe: n.o.Dial, AskBroker: n.askBroker, Denied: n.denials.deniedByController,
 	}
+	if n.broker != nil {
+		o.Publishers = append(o.Publishers, n.lastUses.publish)
+	}
 	if n.audit != nil {
 		o.Auditor = n.audit
 	}
@@ -198,6 +201,7 @@ func (n *Node) assembleRoles(users *scramUsers) error {
 	n.onAnyEnd(n.links.Close)
 	if n.broker != nil { // the broker's services and clients need the controller until they have ended
 		n.onAnyEnd(n.broker.StopServices)
+		n.onEnd(n.lastUses.close)
 		n.onEnd(n.closeBrokerListeners)
 	}
 	return nil
@@ -229,6 +233,8 @@ func (n *Node) assembleBroker(incarnation ids.UUID) (err error) {
 	n.broker.Config().Subscribe(n.reloadSecurity) // before the listeners, because a new one needs its logins
 	n.broker.Config().Subscribe(n.warnOfReporters, prop.MetricReporters)
 	n.listeners = newBrokerListeners(n)
+	n.lastUses = &lastUses{n: n, file: lastUsesFile{fs: n.o.FS, logs: n.folders.logs, log: n.log.Named(brokerLogger)}}
+	api.Serve(calls, extensions.GetLastUses, n.lastUses.serve)
 	(&reporter{n: n}).serveCalls(calls)
 	(&services{n.cfg, n.broker, n.listeners, n.registryStreams, n.authorizer, n.killed}).serveCalls(calls)
 	n.callCounts = append(n.callCounts, calls.EachCount)

@@ -128,6 +128,7 @@ type Node struct {
 	controllers     *controllerServer // nil without the controller role
 	broker          *broker.Broker    // nil without the broker role
 	tables          fair.Tables       // of the broker and its logs
+	lastUses        *lastUses         // nil without the broker role
 	listeners       *brokerListeners  // nil without the broker role
 
 	loginCounts loginCounts
@@ -193,6 +194,8 @@ func (n *Node) start(ctx context.Context) error {
 		if err := n.join(ctx); err != nil {
 			return err
 		}
+		n.lastUses.start()
+		n.background(n.lastUses.run)
 		if err := n.listeners.open(); err != nil {
 			return err
 		}

@@ -44,6 +44,12 @@ var (
 		Name: "list-lagging", Carrier: kmsg.DescribeCluster, Needs: onCluster(describe),
 		Without: "doctor does not check the progress of the broker's groups",
 	})
+	// GetLastUses asks a broker who has used some topics. The answer has only the topics that the client may describe,
+	// and names the clients of other users only if it may describe the cluster.
+	GetLastUses = declare(inTags(askLastUsesTag, lastUsesTag), Declaration{
+		Name: "last-uses", Carrier: kmsg.DescribeCluster,
+		Without: "commands say that the broker's clients are missing, and list none of its topics as unused",
+	})
 	// SwitchToListener turns a connection to the inter-broker listener into a new connection to another listener. A
 	// client then begins with TLS and its own login.
 	SwitchToListener = declare(switchToListenerLayout, Declaration{

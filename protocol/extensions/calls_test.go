@@ -9,6 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
 // sentCall is the carrier that Send has made for one request.
@@ -69,6 +71,7 @@ func TestCallsKeepTheirBytesAndAreNeverConfused(t *testing.T) {
 		sendTwice(t, GetReport, ReportRequest{Keys: []string{"k"}}, 1000206, `{"keys":["k"]}`, `{"report":{"keys":["k"]}}`),
 		sendTwice(t, GetStatus, StatusRequest{}, 1000207, `{}`, `{"status":{}}`),
 		sendTwice(t, GetUsage, UsageRequest{Periods: 2}, 1000208, `{"periods":2}`, `{"usage":{"periods":2}}`),
+		send(t, GetLastUses, []ids.TopicID{{15: 1}}, kmsg.DescribeCluster, 1000300, `[[0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,1]]`),
 		send(t, ListLagging, None{}, kmsg.DescribeCluster, 1000022, `{}`),
 		sendTwice(t, PauseMember, Pause{Member: Member{"g", "m"}, From: 1}, 1000209,
 			`{"group":"g","member":"m","from":1,"end":false}`,

@@ -111,6 +111,11 @@ func WriteOffsets(fsys vfs.FS, dir, name string, o Offsets) error {
 	return partlog.ReplaceFile(fsys, dir+"/"+name, EncodeOffsets(o))
 }
 
+// ReplaceFile replaces a file of the directory atomically and durably. A write that hangs shows in Stall.
+func (d *Dir) ReplaceFile(name string, data []byte) error {
+	return partlog.ReplaceFile(d.fs, d.Path+"/"+name, data)
+}
+
 type cleanShutdown struct {
 	Version     int    `json:"version"`
 	BrokerEpoch *int64 `json:"brokerEpoch"`

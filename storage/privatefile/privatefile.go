@@ -12,6 +12,7 @@ import (
 // Files of a log directory.
 const (
 	DeletedReplicas = "gregor-deleted-replicas" // the replicas that wait for an undelete
+	LastUses        = "gregor-last-uses"        // the clients that have written or read each topic
 	LostRecords     = "gregor-lost-records"     // the offsets that partitions have gone on without
 	RemoteSegments  = "gregor-remote-segments"  // a broker's snapshot of __remote_log_metadata
 	RemoteStore     = "gregor-remote-store"     // the broker has used a remote store
@@ -59,7 +60,7 @@ const (
 
 // Names has all private files.
 var Names = [...][]string{
-	LogDirectory: {DeletedReplicas, LostRecords, RemoteSegments, RemoteStore, RemoteCompared, JournalA, JournalB},
+	LogDirectory: {DeletedReplicas, LastUses, LostRecords, RemoteSegments, RemoteStore, RemoteCompared, JournalA, JournalB},
 	Partition:    {SegmentList, SegmentListV1, RecentBatches, TruncationMark, JournalTokenPrefix},
 	MetadataLog:  {HighWatermark, LastCommitted, RestrictionsEnforced},
 	Transient:    {Probe, MetadataProbe},

@@ -10,7 +10,7 @@ import (
 // arguments and return what the caller must do. So a simulation can run them. If a path ends in .go,
 // only this file is meant.
 var pure = []string{
-	"storage/remote/catalog", "schemas/subjects", "tools/chaos/judge", "tools/transfer/continuity", "tools/transfer/mirror/verdict.go",
+	"broker/lastuse", "storage/remote/catalog", "schemas/subjects", "tools/chaos/judge", "tools/transfer/continuity", "tools/transfer/mirror/verdict.go",
 	"controller/raft", "controller/image", "controller/decide", "controller/health", "controller/authz", "controller/clustertime/agreement.go",
 	"groupcoord/classic", "groupcoord/consumer", "groupcoord/modern", "groupcoord/sharemembers", "groupcoord/streams", "groupcoord/offsets", "groupcoord/assignor", "groupcoord/txn/txnstate", "groupcoord/deliverystate", "groupcoord/claims", "groupcoord/baseline",
 	"groupcoord/streams/topology", "groupcoord/streams/sticky",

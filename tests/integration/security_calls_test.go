@@ -46,6 +46,7 @@ func newCallExamples() callExamples {
 	addExample(all, ext.GetReport, ext.ReportRequest{})
 	addExample(all, ext.GetStatus, ext.StatusRequest{})
 	addExample(all, ext.GetUsage, ext.UsageRequest{Periods: 1})
+	addExample(all, ext.GetLastUses, []ids.TopicID{{1}})
 	addExample(all, ext.ListLagging, ext.None{})
 	addExample(all, ext.SwitchToListener, ext.ListenerRequest{Listener: "UNKNOWN", Node: 1})
 	addExample(all, ext.FindRegistry, ext.None{})
