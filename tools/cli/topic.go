@@ -16,6 +16,25 @@ import (
 	"github.com/gregorbroker/gregor/tools/human"
 )
 
+const describeHelp = `describe shows a topic with its partitions, the groups that read it, and each user and client id
+that has written or read it. A consumer that waits for records counts as a reader.
+
+A broker remembers up to 64 clients of a topic, and fewer if it has more than 780 topics. The others
+are summed as "other". SIZE and the names of other users need DESCRIBE on the cluster, and a group
+needs DESCRIBE on it. If groups or clients may be missing, the last lines or the JSON field unknown
+say why; that does not change the exit status.`
+
+const listHelp = `list shows each topic with the state of its partitions. SIZE is the sum of all replicas on
+the brokers' disks. It needs DESCRIBE on the cluster, and begins with >= if a broker is missing.
+
+--unused lists the topics that no client has written or read for that time, that have no newer
+record, and that no group's members read. Reads of backups, mirrors and the console do not count;
+those of consume and topic copy do. Neither does the time count in which a broker was stopped.
+
+It leaves out internal topics, and says which topics it cannot judge: those that are younger, and
+those with a replica on a broker that has crashed, lost its disk, been removed, or run Apache Kafka
+or an earlier release in that time. It exits with 1 if a broker does not report its clients.`
+
 // TopicCommand returns gregor topic.
 func TopicCommand() *cobra.Command { return TopicCommandWith(nil) }
 
@@ -32,7 +51,8 @@ func TopicCommandWith(targets map[string]dial.Connection) *cobra.Command {
   gregor topic describe orders -o json | jq .partitions`,
 		newTopicListCommand(&o),
 		&cobra.Command{
-			Use: "describe TOPIC...", Short: "Show a topic's configuration, leaders, replicas, ISR and offsets", Args: named("describe"),
+			Use: "describe TOPIC...", Short: "Show a topic's size, configuration, partitions, groups and clients", Args: named("describe"),
+			Long:    describeHelp,
 			Example: "  gregor topic describe orders -b broker:9092", ValidArgsFunction: complete,
 			RunE: func(cmd *cobra.Command, args []string) error {
 				ask := func(ctx context.Context, cl *kgo.Client) ([]DescribedTopic, error) {
@@ -84,34 +104,40 @@ func newTopicGrowCommand(o *Options, named cobra.PositionalArgs, complete cobra.
 	return command.Acts(cmd)
 }
 
+// topicChange changes the named topic, and returns the result that is printed.
+type topicChange func(context.Context, *kgo.Client, string) (string, error)
+
 // eachTopic changes topics one after another, and prints the result of each. It goes on after an error.
-func eachTopic(cmd *cobra.Command, o *Options, names []string, question string, change func(context.Context, *kgo.Client, string) (string, error)) error {
-	return o.Run(func(cl *kgo.Client) error {
-		if question != "" {
-			if err := o.Confirm(cmd.Context(), cmd, cl, question); err != nil {
-				return err
-			}
+func eachTopic(cmd *cobra.Command, o *Options, names []string, question string, change topicChange) error {
+	return o.Run(func(cl *kgo.Client) error { return changeTopics(cmd, o, cl, names, question, change) })
+}
+
+// changeTopics is eachTopic for a caller that has a client.
+func changeTopics(cmd *cobra.Command, o *Options, cl *kgo.Client, names []string, question string, change topicChange) error {
+	if question != "" {
+		if err := o.Confirm(cmd.Context(), cmd, cl, question); err != nil {
+			return err
 		}
-		last := map[string]string{} // the last topic with each result
-		_, err := forEachName(names, func(ctx context.Context, cl *kgo.Client, name string) (_ any, err error) {
-			done, err := change(ctx, cl, name)
-			if err != nil {
-				return nil, fmt.Errorf("topic %s: %w", name, err)
-			}
-			last[done] = name
-			if o.JSON() {
-				return nil, command.JSON(cmd.OutOrStdout(), []map[string]string{{"topic": name, "result": done}})
-			}
-			_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s: %s\n", name, done)
-			return nil, err
-		})(cmd.Context(), cl)
-		if name := last[topic.ResultCreated]; name != "" {
-			admin.AwaitTopic(cmd.Context(), cl, name) // brokers learn of topics in the order of their creation
-		} else if name := last[topic.ResultDeleted]; name != "" && !cmd.Flags().Changed("purge") {
-			admin.AwaitDeletion(cmd.Context(), cl, name) // so that the next command finds it among the deleted topics
+	}
+	last := map[string]string{} // the last topic with each result
+	_, err := forEachName(names, func(ctx context.Context, cl *kgo.Client, name string) (_ any, err error) {
+		done, err := change(ctx, cl, name)
+		if err != nil {
+			return nil, fmt.Errorf("topic %s: %w", name, err)
 		}
-		return err
-	})
+		last[done] = name
+		if o.JSON() {
+			return nil, command.JSON(cmd.OutOrStdout(), []map[string]string{{"topic": name, "result": done}})
+		}
+		_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s: %s\n", name, done)
+		return nil, err
+	})(cmd.Context(), cl)
+	if name := last[topic.ResultCreated]; name != "" {
+		admin.AwaitTopic(cmd.Context(), cl, name) // brokers learn of topics in the order of their creation
+	} else if name := last[topic.ResultDeleted]; name != "" && !cmd.Flags().Changed("purge") {
+		admin.AwaitDeletion(cmd.Context(), cl, name) // so that the next command finds it among the deleted topics
+	}
+	return err
 }
 
 func printDeletedTopics(t io.Writer, list []topic.Deleted) {
@@ -123,18 +149,25 @@ func printDeletedTopics(t io.Writer, list []topic.Deleted) {
 
 func newTopicListCommand(o *Options) *cobra.Command {
 	var onlyDeleted bool
+	var unused string
 	cmd := &cobra.Command{
 		Use: "list", Short: "List topics", Args: command.NoArgs,
-		Long: `list shows each topic with the state of its partitions. SIZE is the sum of all replicas on
-the brokers' disks. It needs DESCRIBE on the cluster, and begins with >= if a broker is missing.`,
-		Example: "  gregor topic list -b broker:9092 -o json",
+		Long: listHelp,
+		Example: `  gregor topic list -b broker:9092 -o json
+  gregor topic list --unused 30d`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if onlyDeleted {
+			switch onlyUnused := cmd.Flags().Changed("unused"); {
+			case onlyDeleted && onlyUnused:
+				return human.Usage("give either --deleted or --unused")
+			case onlyUnused:
+				return showUnused(cmd, o, unused)
+			case onlyDeleted:
 				return Show(cmd, o, topic.ListDeleted, printDeletedTopics)
 			}
 			return Show(cmd, o, topic.List, printTopicList)
 		},
 	}
 	cmd.Flags().BoolVar(&onlyDeleted, "deleted", false, "list the deleted topics that 'gregor topic undelete' can bring back")
+	cmd.Flags().StringVar(&unused, "unused", "", "list only the topics that nobody has used for this `duration`, such as 30d")
 	return cmd
 }

@@ -22,6 +22,9 @@ func newTopicDeleteCommand(o *Options, named cobra.PositionalArgs, complete cobr
 		Long: `Delete topics. The brokers keep their records for gregor.topic.undelete.ms (one
 hour by default), so that 'gregor topic undelete' can bring them back.
 
+The question at a terminal and --dry-run name the groups of each topic, and the
+clients that have used it in the last 35 days.
+
 With --purge they keep nothing. It also purges a topic that is already deleted.
 If several topics have or had the name, choose one with --id.`,
 		Example: "  gregor topic delete orders -b broker:9092",
@@ -35,7 +38,7 @@ If several topics have or had the name, choose one with --id.`,
 				question += " With --purge this cannot be undone."
 			}
 			done := human.Result(dryRun, topic.ResultDeleted)
-			return eachTopic(cmd, o, args, question, func(ctx context.Context, cl *kgo.Client, name string) (string, error) {
+			change := func(ctx context.Context, cl *kgo.Client, name string) (string, error) {
 				switch {
 				case purge:
 					return done, topic.PurgeNamed(ctx, cl, name, id, dryRun)
@@ -45,6 +48,12 @@ If several topics have or had the name, choose one with --id.`,
 				}
 				results, err := topic.Delete(ctx, cl, []string{name}, 0)
 				return done, cmp.Or(err, admin.ResultOf(results, name))
+			}
+			return o.Run(func(cl *kgo.Client) error {
+				if id == "" && (dryRun || command.Asks(cmd)) { // an id may mean a deleted topic with the same name
+					printTopicUsers(cmd, cl, args)
+				}
+				return changeTopics(cmd, o, cl, args, question, change)
 			})
 		},
 	}

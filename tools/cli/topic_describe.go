@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -12,13 +13,17 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/tools/admin"
+	"github.com/gregorbroker/gregor/tools/admin/activity"
 	"github.com/gregorbroker/gregor/tools/admin/topic"
 	"github.com/gregorbroker/gregor/tools/transfer/mirror"
 )
 
-// DescribedTopic is a topic with the state of its mirror. Its JSON names must not change, because scripts use them.
+// DescribedTopic is a topic with its size, its users and the state of its mirror. Its JSON names must not change, because scripts use them.
 type DescribedTopic struct {
 	topic.Topic
+	Bytes     int64 `json:"bytes"` // as in topic.Sized
+	IsPartial bool  `json:"bytesPartial,omitempty"`
+	activity.Activity
 	Mirror *mirror.TopicStatus `json:"mirror,omitempty"`
 }
 
@@ -26,9 +31,17 @@ func (d DescribedTopic) closedFor() string { return d.Configs[prop.GregorMirrorS
 
 func describeTopic(ctx context.Context, cl *kgo.Client, names []string) (list []DescribedTopic, _ error) {
 	topics, err := topic.Describe(ctx, cl, names...)
+	if len(topics) == 0 {
+		return nil, err
+	}
+	var sizes []topic.Sized
+	var asking sync.WaitGroup
+	asking.Go(func() { sizes = topic.ReadSizes(ctx, cl, topics, names) })
+	activities := activity.Read(ctx, cl, topics)
+	asking.Wait()
 	var closed []string
-	for _, t := range topics {
-		list = append(list, DescribedTopic{Topic: t})
+	for i, t := range topics {
+		list = append(list, DescribedTopic{Topic: t, Bytes: sizes[i].Bytes, IsPartial: sizes[i].IsPartial, Activity: activities[i]})
 		if list[len(list)-1].closedFor() != "" {
 			closed = append(closed, t.Topic)
 		}

@@ -14,13 +14,16 @@ import (
 func printTopicList(t io.Writer, list []topic.Sized) {
 	fmt.Fprintln(t, "TOPIC\tPARTITIONS\tREPLICAS\tUNDER-REPLICATED\tWITHOUT LEADER\tSIZE")
 	for _, x := range list {
-		size := sizeOrDash(x.Bytes)
-		if x.IsPartial && x.Bytes >= 0 {
-			size = ">=" + size
-		}
 		fmt.Fprintf(t, "%s\t%d\t%d\t%d\t%d\t%s\n",
-			human.Text(x.Topic.Topic), len(x.Partitions), x.Replicas, x.UnderReplicated, x.Leaderless, size)
+			human.Text(x.Topic.Topic), len(x.Partitions), x.Replicas, x.UnderReplicated, x.Leaderless, sizeText(x.Bytes, x.IsPartial))
 	}
+}
+
+func sizeText(bytes int64, isPartial bool) string {
+	if isPartial && bytes >= 0 {
+		return ">=" + human.Bytes(bytes)
+	}
+	return sizeOrDash(bytes)
 }
 
 func sizeOrDash(bytes int64) string {
@@ -36,8 +39,8 @@ func printTopics(t io.Writer, list []DescribedTopic) {
 		if i > 0 {
 			fmt.Fprintln(t)
 		}
-		fmt.Fprintln(t, "TOPIC\tID\tPARTITIONS\tREPLICAS")
-		fmt.Fprintf(t, "%s\t%s\t%d\t%d\n", human.Text(x.Topic), x.ID, len(x.Partitions), x.Replicas)
+		fmt.Fprintln(t, "TOPIC\tID\tPARTITIONS\tREPLICAS\tSIZE")
+		fmt.Fprintf(t, "%s\t%s\t%d\t%d\t%s\n", human.Text(x.Topic), x.ID, len(x.Partitions), x.Replicas, sizeText(d.Bytes, d.IsPartial))
 		if text := d.closedText(); text != "" {
 			fmt.Fprintf(t, "\n%s.\n", human.Text(text))
 		}
@@ -56,6 +59,7 @@ func printTopics(t io.Writer, list []DescribedTopic) {
 			fmt.Fprintf(t, "%d\t%s\t%s\t%s\t%s\t%s%s\n", p.Partition, human.Dash(int64(p.Leader)), replicasText(p), human.Join(p.InSync, ","), human.Dash(p.Start), human.Dash(p.End),
 				tiersText(p.Tiers))
 		}
+		printActivity(t, &d.Activity)
 	}
 }
 

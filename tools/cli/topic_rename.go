@@ -32,8 +32,8 @@ func newTopicRenameCommand(o *Options, complete cobra.CompletionFunc) *cobra.Com
 that keep the old name. With --execute, rename it. No record is copied: the topic is
 deleted, and undeleted under the new name. Repeat the command if it is interrupted.
 
-It refuses while a group's members read the topic, or clients have written or read records
-in the last 20 seconds. It cannot see an idle producer, or an idle consumer without a group.
+It refuses while a group's members read the topic, or clients have written or read it
+in the last 20 seconds. It cannot see an idle producer.
 All nodes must run gregor, all replicas must be in sync, and the topic must not be tiered.
 
 The user needs ALTER and DESCRIBE_CONFIGS on the cluster, DELETE, READ and DESCRIBE_CONFIGS

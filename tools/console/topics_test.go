@@ -88,6 +88,15 @@ func TestDeletionOfATieredTopicNamesTheStore(t *testing.T) {
 	b.await("/topics/local/delete", "On disk").lacks("In tiered storage")
 }
 
+func TestDeletionOfATopicNamesItsClients(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, gregortest.ClusterOptions{Topics: []gregortest.Topic{{Name: "orders"}}})
+	if err := kafkaClient(t, c, "", kgo.ClientID(markup)).ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	open(t, c, "").await("/topics/orders/delete", "with client id "+markup, "Stop its producers first")
+}
+
 func TestTopicListIsFilteredSortedAndPaged(t *testing.T) {
 	t.Parallel()
 	var topics []gregortest.Topic

@@ -19,6 +19,7 @@ import (
 	"github.com/gregorbroker/gregor/tests/rig/node"
 	"github.com/gregorbroker/gregor/tests/rig/recorded"
 	"github.com/gregorbroker/gregor/tools/admin/acl"
+	"github.com/gregorbroker/gregor/tools/admin/activity"
 	clusteradmin "github.com/gregorbroker/gregor/tools/admin/cluster"
 	"github.com/gregorbroker/gregor/tools/admin/config"
 	"github.com/gregorbroker/gregor/tools/admin/doctor"
@@ -123,8 +124,8 @@ var jsonTypes = map[string]any{
 	"mirror run": mirror.Planned{}, "mirror status": mirror.TopicStatus{}, "mirror promote": mirror.End{}, "mirror demote": mirror.Demoted{},
 	"apply": plan.Change{}, "export": spec.File{},
 	"chaos":                judge.Report{},
-	"topic list --deleted": topic.Deleted{},
-	"cluster drain":        moves.Entry{}, "cluster moves": clusteradmin.Move{},
+	"topic list --deleted": topic.Deleted{}, "topic list --unused": activity.Unused{},
+	"cluster drain": moves.Entry{}, "cluster moves": clusteradmin.Move{},
 	"cluster elect-leaders": clusteradmin.Election{},
 	"quorum add":            quorum.Change{}, "quorum remove": quorum.Change{},
 	"cluster unregister": clusteradmin.Unregistered{}, "cluster unregister-controller": clusteradmin.Unregistered{},

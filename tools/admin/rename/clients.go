@@ -1,59 +1,28 @@
 package rename
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"slices"
-	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/gregorbroker/gregor/protocol/conn/usage"
 	"github.com/gregorbroker/gregor/tools/admin"
-	"github.com/gregorbroker/gregor/tools/admin/group"
-	"github.com/gregorbroker/gregor/tools/admin/share"
-	"github.com/gregorbroker/gregor/tools/admin/top"
+	"github.com/gregorbroker/gregor/tools/admin/activity"
+	"github.com/gregorbroker/gregor/tools/admin/topic"
 	"github.com/gregorbroker/gregor/tools/human"
 )
 
-// quietWait is the time after which the brokers no longer report a client that has stopped.
-const quietWait = 2*usage.Period + 2*time.Second
+const (
+	// quietTime is the time after which a client counts as stopped.
+	quietTime = 20 * time.Second
+	// stopTime is the time that a client gets for its last requests, after the check has begun.
+	stopTime = 2 * time.Second
+)
 
 // checkGroups rejects a topic that the members of a group read.
 func (j *job) checkGroups(ctx context.Context) error {
-	all, err := group.List(ctx, j.cl)
-	if err != nil {
-		return fmt.Errorf("look for the topic's consumers: %w", err)
-	}
-	var queues, readers []string
-	var others []group.Listed
-	for _, g := range all {
-		if !strings.EqualFold(g.Type, "share") {
-			others = append(others, g)
-		} else if g.State != "Empty" {
-			queues = append(queues, g.Group)
-		}
-	}
-	memberships, err := group.Memberships(ctx, j.cl, others)
-	for name, m := range memberships {
-		if _, reads := m.Topics[j.Old]; reads && m.Members > 0 {
-			readers = append(readers, human.Text(name))
-		}
-	}
-	subscribes := func(m kmsg.ShareGroupDescribeResponseGroupMember) bool {
-		return slices.Contains(m.SubscribedTopicNames, j.Old)
-	}
-	if len(queues) > 0 {
-		for name, d := range share.AskGroups(ctx, j.cl, queues) {
-			if err = cmp.Or(err, d.Err); d.Err == nil && slices.ContainsFunc(d.Members, subscribes) {
-				readers = append(readers, human.Text(name))
-			}
-		}
-	}
-	if slices.Sort(readers); len(readers) > 0 {
-		return fmt.Errorf("%s is read by the members of %s: stop them first", j.Old, human.Some(readers))
+	groups, err := activity.Groups(ctx, j.cl, []topic.Topic{{Topic: j.Old}})
+	if readers := activity.Active(groups[j.Old]); len(readers) > 0 {
+		return fmt.Errorf("%s is read by the members of %s: stop them first", j.Old, human.Text(human.Some(readers)))
 	}
 	if err != nil {
 		return fmt.Errorf("look for the topic's consumers: %w", err)
@@ -61,31 +30,43 @@ func (j *job) checkGroups(ctx context.Context) error {
 	return nil
 }
 
-// checkTraffic rejects a topic whose records clients write or read. A client may just have stopped, so a plan only notes them.
+// checkTraffic rejects a topic that clients write or read. A client may just have stopped, so a plan only notes them.
 func (j *job) checkTraffic(ctx context.Context) error {
-	query := top.Query{By: []string{top.ClientID, top.Address}, Only: map[string]string{top.Topic: j.Old}}
+	_, list, err := topic.Read(ctx, j.cl, []string{j.Old})
+	if err != nil {
+		return err
+	}
 	for began, isFirst := time.Now(), true; ; isFirst = false {
-		rows, err := top.Read(ctx, j.cl, query)
-		if err != nil {
+		waited := time.Since(began)
+		a := activity.ReadClients(ctx, j.cl, list)[0]
+		if err := a.Incomplete(); err != nil {
 			return fmt.Errorf("look for the topic's clients: %w", err)
 		}
 		var clients []string
-		for _, r := range rows {
-			clients = append(clients, human.Text(r.ClientID+" at "+r.Address))
+		for _, c := range a.Recent(quietTime) {
+			clients = append(clients, c.Name())
 		}
 		switch {
-		case len(clients) == 0:
+		case a.Quiet() >= quietTime:
 			return nil
 		case !j.Execute:
-			j.note("The topic was used in the last seconds by %s. --execute refuses while that goes on.", human.Some(clients))
+			j.note("The topic was used in the last seconds by %s. --execute refuses while that goes on.", namesOf(clients))
 			return nil
-		case time.Since(began) > quietWait:
-			return fmt.Errorf("%s is used by %s: stop these clients first", j.Old, human.Some(clients))
+		case a.Quiet() < waited-stopTime:
+			return fmt.Errorf("%s is used by %s: stop these clients first", j.Old, namesOf(clients))
 		case isFirst:
-			j.Notice(fmt.Sprintf("Waiting up to %v to see whether %s has stopped.", quietWait, human.Some(clients)))
+			j.Notice(fmt.Sprintf("Waiting %v to see whether %s has stopped.", (quietTime - a.Quiet()).Round(time.Second), namesOf(clients)))
 		}
 		if err := admin.Pause(ctx, time.Second); err != nil {
 			return err
 		}
 	}
+}
+
+// namesOf has no names if the clock has jumped, or a broker has just restarted.
+func namesOf(clients []string) string {
+	if len(clients) == 0 {
+		return "a client"
+	}
+	return human.Some(clients)
 }

@@ -28,11 +28,16 @@ func List(ctx context.Context, cl *kgo.Client) ([]Sized, error) {
 	if len(list) == 0 {
 		return nil, err
 	}
+	return ReadSizes(ctx, cl, list, nil), err
+}
+
+// ReadSizes asks the brokers for the sizes of topics. `names` has the names in the list, or is nil if that has all topics.
+func ReadSizes(ctx context.Context, cl *kgo.Client, list []Topic, names []string) []Sized {
 	limited, cancel := context.WithTimeout(ctx, sizesTimeout)
 	defer cancel()
 	// The result shows which sizes are missing. A user who may describe only topics must still get the list.
-	dirs, _ := logdir.Describe(limited, cl, nil, nil)
-	return WithSizes(list, dirs), err
+	dirs, _ := logdir.Describe(limited, cl, nil, names)
+	return WithSizes(list, dirs)
 }
 
 // WithSizes adds to each topic what it stores in the log directories.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/gregorbroker/gregor/tools/admin"
+	"github.com/gregorbroker/gregor/tools/admin/activity"
 	"github.com/gregorbroker/gregor/tools/admin/topic"
 	"github.com/gregorbroker/gregor/tools/console/parts"
 	"github.com/gregorbroker/gregor/tools/console/web"
@@ -20,7 +21,8 @@ func planDelete(r *web.Request) (web.Plan, error) {
 	if err != nil {
 		return web.Plan{}, err
 	}
-	return web.Plan{Preview: deletePreview(name, d.Internal, len(d.Partitions), d.records, d.bytes, d.remoteSize()), Commands: []web.Command{web.Gregor("topic delete", name)},
+	users := activity.Read(r.Context(), r.Client, []topic.Topic{*d.Topic})[0].BeforeDeletion()
+	return web.Plan{Preview: deletePreview(name, d.Internal, len(d.Partitions), d.records, d.bytes, d.remoteSize(), users), Commands: []web.Command{web.Gregor("topic delete", name)},
 		Button: "Delete topic", Destroys: name, Check: parts.IsSameTopic(name, d.ID), Next: web.Topics.URL}, nil
 }
 
