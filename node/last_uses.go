@@ -64,9 +64,9 @@ func (u *lastUses) start() {
 }
 
 func (u *lastUses) advanceLocked() {
-	passed := time.Since(u.advanced).Truncate(time.Millisecond)
-	u.advanced = u.advanced.Add(passed)
-	u.table.Advance(passed.Milliseconds())
+	passedMs := time.Since(u.advanced).Milliseconds()
+	u.advanced = u.advanced.Add(time.Duration(passedMs) * time.Millisecond)
+	u.table.Advance(passedMs)
 }
 
 // collectLocked moves the uses from the connections to the table.

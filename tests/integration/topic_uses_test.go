@@ -90,6 +90,7 @@ func TestUnusedListsNoTopicThatMayBeInUse(t *testing.T) {
 		consumers[0].PauseFetchTopics("paused")
 		time.Sleep(40 * time.Second)
 		s.CreateTopic("young", nil, []int32{1})
+		time.Sleep(2 * time.Second)
 		s.wantUnused("20s", "backed-up t", 0, `Cannot judge 1 topic \(young\): the brokers have not observed`)
 		s.topic("list --unused 0", 1, `positive duration`)
 
