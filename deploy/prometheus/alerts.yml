@@ -50,6 +50,21 @@ groups:
         annotations:
           summary: "Less than 10 % of {{ $labels.directory }} on {{ $labels.instance }} is free."
           runbook: docs/guide/troubleshooting.md#disks
+      # The rule compares the least free space of successive hours, because retention frees space in steps. It takes the
+      # slowest loss of the last two hours, which a reassignment of up to an hour does not change. The second part needs three
+      # hours of history, and a disk that is fuller than in the day before those, as it is not after a daily deletion.
+      - alert: GregorDiskFillsUp
+        expr: |
+          min_over_time(gregor_log_directory_free_bytes[1h]) < 24 * min_over_time((
+            min_over_time(gregor_log_directory_free_bytes[1h] offset 1h) - min_over_time(gregor_log_directory_free_bytes[1h])
+          )[2h:5m])
+          and min_over_time(gregor_log_directory_free_bytes[1h])
+            < min_over_time(gregor_log_directory_free_bytes[1d] offset 3h) - 0.01 * gregor_log_directory_total_bytes
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "At its present pace, {{ $labels.directory }} on {{ $labels.instance }} is full within a day."
+          runbook: docs/guide/troubleshooting.md#disks
       - alert: GregorDiskFull
         expr: gregor_log_directories_full > 0
         labels: {severity: critical}

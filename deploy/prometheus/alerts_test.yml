@@ -89,6 +89,47 @@ tests:
         exp_alerts:
           - exp_labels: {job: bad, instance: node1, directory: /data, severity: warning}
             exp_annotations: {summary: "Less than 10 % of /data on node1 is free.", runbook: "docs/guide/troubleshooting.md#disks"}
+  - name: GregorDiskFillsUp
+    interval: 5m
+    input_series:
+      - {series: 'gregor_log_directory_free_bytes{job="bad",instance="steadily",directory="/data"}', values: 6000-25x60}
+      - {series: 'gregor_log_directory_total_bytes{job="bad",instance="steadily",directory="/data"}', values: 10000x60}
+      - {series: 'gregor_log_directory_free_bytes{job="bad",instance="in-spite-of-retention",directory="/data"}', values: 6000-100x5 5850-100x5 5700-100x5 5550-100x5 5400-100x5 5250-100x5 5100-100x5 4950-100x5 4800-100x5 4650-100x5 4500}
+      - {series: 'gregor_log_directory_total_bytes{job="bad",instance="in-spite-of-retention",directory="/data"}', values: 10000x60}
+      - {series: 'gregor_log_directory_free_bytes{job="good",instance="in-five-days",directory="/data"}', values: 6000-4x60}
+      - {series: 'gregor_log_directory_total_bytes{job="good",instance="in-five-days",directory="/data"}', values: 10000x60}
+      - {series: 'gregor_log_directory_free_bytes{job="good",instance="retention",directory="/data"}', values: 3000-200x5 3000-200x5 3000-200x5 3000-200x5 3000-200x5 3000-200x5 3000-200x5 3000-200x5 3000-200x5 3000-200x5 3000}
+      - {series: 'gregor_log_directory_total_bytes{job="good",instance="retention",directory="/data"}', values: 10000x60}
+    alert_rule_test:
+      - alertname: GregorDiskFillsUp
+        eval_time: 5h
+        exp_alerts:
+          - exp_labels: {job: bad, instance: in-spite-of-retention, directory: /data, severity: warning}
+            exp_annotations: {summary: "At its present pace, /data on in-spite-of-retention is full within a day.", runbook: "docs/guide/troubleshooting.md#disks"}
+          - exp_labels: {job: bad, instance: steadily, directory: /data, severity: warning}
+            exp_annotations: {summary: "At its present pace, /data on steadily is full within a day.", runbook: "docs/guide/troubleshooting.md#disks"}
+  # ALERTS has no series, so the alert is not even pending at any time.
+  - name: GregorDiskFillsUp ignores a new disk and a reassignment
+    interval: 5m
+    input_series:
+      - {series: 'gregor_log_directory_free_bytes{job="good",instance="new-disk",directory="/data"}', values: 10000-700x10 3000-1x85}
+      - {series: 'gregor_log_directory_total_bytes{job="good",instance="new-disk",directory="/data"}', values: 10000x96}
+      - {series: 'gregor_log_directory_free_bytes{job="good",instance="replaced-disk",directory="/data"}', values: 3000x47 10000-700x10 3000-1x37}
+      - {series: 'gregor_log_directory_total_bytes{job="good",instance="replaced-disk",directory="/data"}', values: 10000x96}
+      - {series: 'gregor_log_directory_free_bytes{job="good",instance="reassignment",directory="/data"}', values: 6000-1x47 5952-300x11 2352-1x36}
+      - {series: 'gregor_log_directory_total_bytes{job="good",instance="reassignment",directory="/data"}', values: 10000x96}
+    promql_expr_test:
+      - {expr: 'count_over_time(ALERTS{alertname="GregorDiskFillsUp"}[8h])', eval_time: 8h, exp_samples: []}
+  # The first deletion of each disk cannot be foreseen, so the test looks at the second day.
+  - name: GregorDiskFillsUp ignores the steps of retention
+    interval: 5m
+    input_series:
+      - {series: 'gregor_log_directory_free_bytes{job="good",instance="every-four-hours",directory="/data"}', values: 4000-50x47 4000-50x47 4000-50x47 4000-50x47 4000-50x47 4000-50x47 4000-50x47 4000-50x47 4000-50x47 4000-50x47 4000-50x47 4000-50x47}
+      - {series: 'gregor_log_directory_total_bytes{job="good",instance="every-four-hours",directory="/data"}', values: 10000x576}
+      - {series: 'gregor_log_directory_free_bytes{job="good",instance="daily",directory="/data"}', values: 6000-15x287 5950-15x287}
+      - {series: 'gregor_log_directory_total_bytes{job="good",instance="daily",directory="/data"}', values: 10000x576}
+    promql_expr_test:
+      - {expr: 'count_over_time(ALERTS{alertname="GregorDiskFillsUp"}[22h])', eval_time: 47h55m, exp_samples: []}
   - name: GregorDiskFull
     interval: 1m
     input_series:
