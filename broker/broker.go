@@ -114,6 +114,7 @@ type Broker struct {
 	shares        *coord.ShareStates
 	claims        *coord.Claims
 	queueStarts   *coord.QueueStarts
+	lags          *lagSampler
 	readers       *sharegroup.Service // share groups that read from this broker
 	sessions      *fetchsession.Cache
 	tableLimits   atomic.Pointer[fair.Limits]
@@ -146,6 +147,7 @@ func New(o Options) (*Broker, error) {
 	topics := b.newTopicCreator(nil)
 	producerIDs := forward.NewProducerIDs(o.Links.Reports, int32(o.ID), b.epoch, ms(v.Int(prop.RequestTimeoutMs)), o.Logger)
 	b.newCoordinators(topics, producerIDs)
+	b.lags = newLagSampler(b)
 	b.quotas = quota.New(quota.Settings{Samples: int(v.Int(prop.QuotaWindowNum)), PeriodMs: 1000 * int64(v.Int(prop.QuotaWindowSizeSeconds))}, monotonicMs)
 	if url := v.String(prop.GregorClientMetricsOTLPURL); url != "" {
 		headers, _ := configs.ParseHeaders(v.Secret(prop.GregorClientMetricsOTLPHeaders)) // config.Load has already refused invalid values

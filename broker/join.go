@@ -71,6 +71,7 @@ func (b *Broker) Join(ctx context.Context, caughtUp func() []image.Endpoint) err
 		return err
 	}
 	b.queueStarts.Start()
+	b.lags.start()
 	b.replicas.MarkStrays()
 	if b.tier != nil {
 		b.tier.Start()

@@ -71,6 +71,7 @@ func (b *Broker) StopServices() {
 		b.schemas.Close()
 		b.stopRemoteStorage()
 		b.UnlessHung(func() {
+			b.lags.stop()
 			b.claims.Close()
 			b.readers.Stop()
 			b.groups.Close()

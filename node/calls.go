@@ -65,7 +65,9 @@ func (s *services) serveCalls(d *api.Calls) {
 	serveNodeCall(d, extensions.SwitchToListener, s.switchToListener, s.offer)
 	serveNodeCall(d, extensions.CheckRegistry, s.checkRegistry, s.offer)
 	serveNodeCall(d, extensions.GetUsage, s.getUsage, forbidden(s.offer))
+	api.Serve(d, extensions.GetOwnUsage, s.getOwnUsage)
 	api.Serve(d, extensions.ListLagging, s.listLagging)
+	api.Serve(d, extensions.GetLagHistory, s.getLagHistory)
 }
 
 // offer returns the part that all these answers share.
@@ -126,6 +128,20 @@ func (s *services) getUsage(in nodeCall[extensions.UsageRequest]) {
 	out := s.offer(in.Call)
 	out.Usage = s.usage(new(api.ClientOf(in.Call)), in.Asked)
 	in.Answer(out)
+}
+
+func (s *services) getOwnUsage(in api.Incoming[extensions.UsageRequest, []extensions.UsagePeriod]) {
+	client := new(api.ClientOf(in.Call))
+	in.Answer(ownRows(client, s.usage(client, in.Asked)))
+}
+
+func (s *services) getLagHistory(in api.Incoming[string, []extensions.LagSample]) {
+	client := new(api.ClientOf(in.Call))
+	if !s.mayDescribe(client, kmsg.ACLResourceTypeGroup, in.Asked) {
+		in.Answer(nil)
+		return
+	}
+	in.Answer(s.broker.LagHistory(in.Asked, func(topic string) bool { return s.mayDescribe(client, kmsg.ACLResourceTypeTopic, topic) }))
 }
 
 func (s *services) listLagging(in api.Incoming[extensions.None, []extensions.LaggingGroup]) {

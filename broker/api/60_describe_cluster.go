@@ -46,7 +46,7 @@ func describeCluster(cluster *Cluster, listener string, r *kmsg.DescribeClusterR
 		resp.ClusterAuthorizedOperations = a.clusterOperations()
 	}
 	if extensions.ConflictsTag.In(&r.UnknownTags) && cluster.OtherHistory != nil {
-		if err := cluster.OtherHistory(); err != nil && a.cluster(opDescribe) {
+		if err := cluster.OtherHistory(); err != nil && a.quiet().cluster(opDescribe) {
 			extensions.ConflictsTag.Set(&resp.UnknownTags, []string{err.Error()})
 		}
 	}

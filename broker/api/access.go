@@ -136,6 +136,12 @@ func (a access) quiet() *access {
 	return &a
 }
 
+// sees reports whether the client may describe a resource. It filters what the client has not named, so a negative
+// result is no denial, and is neither recorded nor counted.
+func (a *access) sees(t kmsg.ACLResourceType, name string) bool {
+	return a.rules.Allows(&a.client, opDescribe, t, name)
+}
+
 func (a *access) topic(op kmsg.ACLOperation, name string) bool {
 	return a.allows(op, kmsg.ACLResourceTypeTopic, name)
 }

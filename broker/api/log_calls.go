@@ -5,6 +5,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/broker/backlog"
+	"github.com/gregorbroker/gregor/controller/authz"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
@@ -17,7 +18,8 @@ func serveLogCalls(p *Parts) {
 
 	times := backlog.NewRecordTimes(p.Replicas)
 	Serve(p.Calls, extensions.FindRecordTimes, func(in Incoming[[]extensions.Position, []int64]) {
-		in.Answer(times.Find(in.Asked))
+		client := p.Authorizer.of(in.Call)
+		in.Answer(times.Find(client.hideTopics(in.Asked)))
 	})
 	Serve(p.Calls, extensions.DescribeDeleted, func(in Incoming[ids.TopicID, extensions.DeletedReport]) {
 		resp := in.Response(p.Replicas.Deleted.Describe(in.Asked)).(*kmsg.DescribeLogDirsResponse)
@@ -31,6 +33,20 @@ func serveLogCalls(p *Parts) {
 			return auditedMarker{in.carrier.(*kmsg.AlterReplicaLogDirsRequest), in.Asked}
 		},
 	})
+}
+
+// hideTopics empties the positions in topics that the client may not describe, so that they look like unknown
+// partitions. DESCRIBE is enough, because ListOffsets reveals timestamps too.
+func (a *access) hideTopics(positions []extensions.Position) []extensions.Position {
+	if a.rules.Allows(&a.client, opClusterAction, kmsg.ACLResourceTypeCluster, authz.ClusterName) {
+		return positions
+	}
+	for i, at := range positions {
+		if !a.topic(opDescribe, at.Topic) {
+			positions[i] = extensions.Position{}
+		}
+	}
+	return positions
 }
 
 // callHandler returns the handler of a call that is a Produce with other rules for each partition.

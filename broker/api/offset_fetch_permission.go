@@ -31,7 +31,9 @@ func offsetFetchPermission(z *authorization) kmsg.Response {
 			if len(resp.Groups) > 0 && resp.Groups[0].Group == all[i].Group {
 				g := resp.Groups[0]
 				if resp.Groups = resp.Groups[1:]; g.ErrorCode == 0 {
-					g.Topics = slices.DeleteFunc(g.Topics, func(t kmsg.OffsetFetchResponseGroupTopic) bool { return !z.seesOffsetsOf(t.Topic, t.TopicID) })
+					g.Topics = slices.DeleteFunc(g.Topics, func(t kmsg.OffsetFetchResponseGroupTopic) bool {
+						return !z.seesOffsetsOf(z.quiet(), t.Topic, t.TopicID)
+					})
 					g.Topics = append(g.Topics, errors[g.Group]...)
 				}
 				groups = append(groups, g)
@@ -47,9 +49,9 @@ func offsetFetchPermission(z *authorization) kmsg.Response {
 
 // seesOffsetsOf reports whether the client may describe a topic. For an unknown topic id it returns
 // true, because the client must get the error for unknown ids and not an authorization error.
-func (z *authorization) seesOffsetsOf(topic string, id [16]byte) bool {
+func (z *authorization) seesOffsetsOf(client *access, topic string, id [16]byte) bool {
 	name := topicName(z.image(), topic, id)
-	return name == "" && id != [16]byte{} || z.topic(opDescribe, name)
+	return name == "" && id != [16]byte{} || client.topic(opDescribe, name)
 }
 
 // takeOffsetTopics removes the topics that the client may not describe, and returns their
@@ -59,7 +61,7 @@ func (z *authorization) takeOffsetTopics(version int16, g *kmsg.OffsetFetchReque
 		return nil
 	}
 	g.Topics = slices.Clone(g.Topics)
-	for _, t := range removeDenied(&g.Topics, func(t *kmsg.OffsetFetchRequestGroupTopic) bool { return z.seesOffsetsOf(t.Topic, t.TopicID) }) {
+	for _, t := range removeDenied(&g.Topics, func(t *kmsg.OffsetFetchRequestGroupTopic) bool { return z.seesOffsetsOf(&z.access, t.Topic, t.TopicID) }) {
 		x := kmsg.NewOffsetFetchResponseGroupTopic()
 		x.Topic, x.TopicID = t.Topic, t.TopicID
 		for _, p := range t.Partitions {
@@ -86,7 +88,7 @@ func fetchOneGroupPermission(z *authorization, r *kmsg.OffsetFetchRequest) kmsg.
 	}
 	z.call.EditReply(func(resp kmsg.Response) {
 		if out := resp.(*kmsg.OffsetFetchResponse); out.ErrorCode == 0 {
-			out.Topics = slices.DeleteFunc(out.Topics, func(t kmsg.OffsetFetchResponseTopic) bool { return !z.topic(opDescribe, t.Topic) })
+			out.Topics = slices.DeleteFunc(out.Topics, func(t kmsg.OffsetFetchResponseTopic) bool { return !z.quiet().topic(opDescribe, t.Topic) })
 			out.Topics = append(out.Topics, offsetTopicErrors(denied, kerr.TopicAuthorizationFailed)...)
 		}
 	})

@@ -83,7 +83,7 @@ var permissions = map[apikey.Key]permission{
 	apikey.DescribeConfigs:              describeConfigsPermission,
 	apikey.AlterConfigs:                 byHandler, // ALTER_CONFIGS on the cluster for this broker's configuration; the controller checks the rest
 	apikey.AlterReplicaLogDirs:          onCluster(opAlter),
-	apikey.DescribeLogDirs:              onCluster(opDescribe),
+	apikey.DescribeLogDirs:              describeLogDirsPermission,
 	apikey.SaslAuthenticate:             public,
 	apikey.CreatePartitions:             byController,
 	apikey.CreateDelegationToken:        byHandler, // CREATE_TOKENS if the owner is another user

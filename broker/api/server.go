@@ -85,6 +85,7 @@ func (s *Server) serveCalls(p Parts) {
 		s.calls.recordChange = s.recordCall
 	}
 	serveLogCalls(&p)
+	serveOwnCalls(&p)
 	serveJobCalls(&p)
 	serveShareCalls(&p)
 }

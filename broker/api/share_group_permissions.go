@@ -73,7 +73,9 @@ func describeShareGroupOffsetsPermission(z *authorization) kmsg.Response {
 		out := resp.(*kmsg.DescribeShareGroupOffsetsResponse)
 		for i := range out.Groups {
 			g := &out.Groups[i]
-			g.Topics = slices.DeleteFunc(g.Topics, func(t kmsg.DescribeShareGroupOffsetsResponseGroupTopic) bool { return !z.topic(opDescribe, t.Topic) })
+			g.Topics = slices.DeleteFunc(g.Topics, func(t kmsg.DescribeShareGroupOffsetsResponseGroupTopic) bool {
+				return !z.quiet().topic(opDescribe, t.Topic)
+			})
 			for _, t := range hidden[i] {
 				g.Topics = append(g.Topics, hiddenShareOffsets(t))
 			}

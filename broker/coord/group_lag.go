@@ -17,6 +17,11 @@ func (g *Groups) HighWatermarks(ctx context.Context, list []ids.TopicPartition) 
 	return g.listOffsets(ctx, list, replica.Latest)
 }
 
+// LogStarts is like HighWatermarks for the first offsets.
+func (g *Groups) LogStarts(ctx context.Context, list []ids.TopicPartition) map[ids.TopicPartition]ids.Offset {
+	return g.listOffsets(ctx, list, replica.Earliest)
+}
+
 func (g *Groups) listOffsets(ctx context.Context, list []ids.TopicPartition, timestamp int64) map[ids.TopicPartition]ids.Offset {
 	ask := func(ctx context.Context, leader ids.NodeID, led []ids.TopicPartition) map[ids.TopicPartition]ids.Offset {
 		return g.ends.listOffsets(ctx, leader, led, timestamp)

@@ -46,7 +46,7 @@ func (g *Groups) awaitLogStarts(partitions []ids.TopicPartition) map[ids.TopicPa
 		return ok
 	}
 	for left := slices.Clone(partitions); ctx.Err() == nil; time.Sleep(logStartPause) {
-		maps.Copy(found, g.listOffsets(ctx, left, replica.Earliest))
+		maps.Copy(found, g.LogStarts(ctx, left))
 		if left = slices.DeleteFunc(left, isFound); len(left) == 0 {
 			break
 		}

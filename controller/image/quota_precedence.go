@@ -1,5 +1,7 @@
 package image
 
+import "github.com/gregorbroker/gregor/internal/sortedmap"
+
 // QuotaHolder identifies the clients that share a quota. If User is "\x00", the clients of all users
 // share the quota. If ClientID is "\x00", clients with different client ids share the quota. A default
 // quota is not shared: each user, or each client id, has its own limit.
@@ -17,6 +19,20 @@ const anyName = "\x00"
 // If the client has no client id, entities with a client id do not apply. Find returns false if no
 // entity applies.
 func (c *ClientQuotas) Find(quota, user, clientID string) (QuotaHolder, float64, bool) {
+	holder, q := c.find(quota, user, clientID)
+	if q == nil {
+		return holder, 0, false
+	}
+	return holder, q.Values[quota], true
+}
+
+// Applying returns the entity from which Find takes the value, or nil.
+func (c *ClientQuotas) Applying(quota, user, clientID string) *Quota {
+	_, q := c.find(quota, user, clientID)
+	return q
+}
+
+func (c *ClientQuotas) find(quota, user, clientID string) (QuotaHolder, *Quota) {
 	both, byUser, byClient := QuotaHolder{user, clientID}, QuotaHolder{user, anyName}, QuotaHolder{anyName, clientID}
 	u, id := &QuotaEntityPart{"user", &user}, &QuotaEntityPart{"client-id", &clientID}
 	anyUser, anyID := &QuotaEntityPart{Type: "user"}, &QuotaEntityPart{Type: "client-id"}
@@ -37,9 +53,11 @@ func (c *ClientQuotas) Find(quota, user, clientID string) (QuotaHolder, float64,
 				entity = append(entity, *part)
 			}
 		}
-		if rate, ok := c.Of(entity)[quota]; ok {
-			return x.holder, rate, true
+		if q, exists := sortedmap.Read(c.byEntity).Get(entity.key()); exists {
+			if _, isSet := q.Values[quota]; isSet {
+				return x.holder, q
+			}
 		}
 	}
-	return QuotaHolder{}, 0, false
+	return QuotaHolder{}, nil
 }

@@ -41,14 +41,39 @@ var (
 	// ListLagging asks a broker for those of its groups whose records wait. The answer has only the groups and topics
 	// that the client may describe.
 	ListLagging = declare(inTags(askLaggingTag, laggingTag), Declaration{
-		Name: "list-lagging", Carrier: kmsg.DescribeCluster, Needs: onCluster(describe),
+		Name: "list-lagging", Carrier: kmsg.DescribeCluster,
 		Without: "doctor does not check the progress of the broker's groups",
+	})
+	// GetLagHistory asks the coordinator of a group for its lags of the last 90 s. The answer is empty unless the client
+	// may describe the group, and has only the topics that it may describe.
+	GetLagHistory = declare(inTags(askLagHistoryTag, lagHistoryTag), Declaration{
+		Name: "lag-history", Carrier: kmsg.DescribeCluster,
+		Without: "group describe and share describe say that the trend is unknown",
 	})
 	// SwitchToListener turns a connection to the inter-broker listener into a new connection to another listener. A
 	// client then begins with TLS and its own login.
 	SwitchToListener = declare(switchToListenerLayout, Declaration{
 		Name: "switch-to-listener", Carrier: kmsg.DescribeCluster, Needs: onCluster(clusterAction),
 		Without: "the sender connects to the listener's advertised address",
+	})
+)
+
+// Calls of a client about itself.
+var (
+	// GetOwnAccess asks a broker for the client's permissions, so that a command can avoid requests that are denied.
+	GetOwnAccess = declare(inTags(askOwnAccessTag, ownAccessTag), Declaration{
+		Name: "own-access", Carrier: kmsg.DescribeCluster,
+		Without: "commands send their requests, and report the denials",
+	})
+	// GetOwnUsage is like GetUsage, but has only the rows of the client's user.
+	GetOwnUsage = declare(inTags(askOwnUsageTag, ownUsageTag), Declaration{
+		Name: "own-usage", Carrier: kmsg.DescribeCluster,
+		Without: "top says that the broker's clients are missing",
+	})
+	// GetOwnQuotas asks for the quotas that limit the client's user with some client ids, and the client's address.
+	GetOwnQuotas = declare(inTags(askOwnQuotasTag, ownQuotasTag), Declaration{
+		Name: "own-quotas", Carrier: kmsg.DescribeCluster,
+		Without: "quota list needs DESCRIBE_CONFIGS on the cluster",
 	})
 )
 
@@ -87,10 +112,10 @@ var (
 		Without: "the partition is refused, because it has no records",
 	})
 	// FindRecordTimes asks a leader for the timestamp of the first record at or after each position. Each is in ms, or
-	// is NoRecord or Unknown.
+	// is NoRecord or Unknown. A client without CLUSTER_ACTION gets Unknown for the topics that it may not describe.
 	FindRecordTimes = declare(inTags(positionsTag, recordTimesTag).orEmpty(), Declaration{
-		Name: "record-times", Carrier: kmsg.ListOffsets, Needs: onCluster(clusterAction),
-		Without: "the console fetches the records, and metrics have no lag in seconds",
+		Name: "record-times", Carrier: kmsg.ListOffsets,
+		Without: "the commands and the console fetch the records, and metrics have no lag in seconds",
 	})
 	// DescribeDeleted asks a broker for the deleted topics, and for its logs of the topic with an id other than zero.
 	DescribeDeleted = declare(describeDeletedLayout, Declaration{

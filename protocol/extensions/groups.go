@@ -76,3 +76,15 @@ type Pace struct {
 	PauseMs int32 `json:"pauseMs"`
 	Step    int32 `json:"step"`
 }
+
+var (
+	askLagHistoryTag = Tag[string]{number: 1_000_314}
+	lagHistoryTag    = Tag[[]LagSample]{number: askLagHistoryTag.number}
+)
+
+// LagSample is an earlier lag of a group.
+type LagSample struct {
+	AgoMs int64 `json:"agoMs"`
+	// Lags has the records by topic. It lacks a topic in which the lag of a partition was not known.
+	Lags map[string]int64 `json:"lags"`
+}

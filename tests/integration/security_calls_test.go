@@ -47,6 +47,10 @@ func newCallExamples() callExamples {
 	addExample(all, ext.GetStatus, ext.StatusRequest{})
 	addExample(all, ext.GetUsage, ext.UsageRequest{Periods: 1})
 	addExample(all, ext.ListLagging, ext.None{})
+	addExample(all, ext.GetLagHistory, "g")
+	addExample(all, ext.GetOwnAccess, ext.AccessRequest{})
+	addExample(all, ext.GetOwnUsage, ext.UsageRequest{Periods: 1})
+	addExample(all, ext.GetOwnQuotas, nil)
 	addExample(all, ext.SwitchToListener, ext.ListenerRequest{Listener: "UNKNOWN", Node: 1})
 	addExample(all, ext.FindRegistry, ext.None{})
 	addExample(all, ext.SwitchToRegistry, ext.None{})
@@ -122,7 +126,7 @@ func TestEachCallNeedsItsPermissionsAndARefusalIsAudited(t *testing.T) {
 }
 
 // denialsOf returns the operation and the resource of each denial that an audit log has for a user.
-func denialsOf(t *testing.T, file, user string) (denials []string) {
+func denialsOf(t testing.TB, file, user string) (denials []string) {
 	text, err := os.ReadFile(file)
 	rig.Must(t, err)
 	for line := range strings.Lines(string(text)) {
