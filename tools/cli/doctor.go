@@ -41,6 +41,7 @@ consumer groups that make no progress, or lose records to retention; clients tha
 applications that create producers, connect, commit, join or fail to log in all the time.
 The brokers ask the controllers, so doctor needs no connection to a controller.
 If no broker responds, give it a controller's address to see the state of the quorum.
+Without permissions on the cluster, it checks the topics, groups and clients of your own user.
 Notes, and the checks that it could not do, go to the standard error.
 docs/reference/doctor.md lists all states.`,
 		Example: `  gregor doctor -b broker:9092

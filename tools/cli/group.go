@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor/tools/admin/group"
+	"github.com/gregorbroker/gregor/tools/admin/lag"
 	"github.com/gregorbroker/gregor/tools/cli/command"
 )
 
@@ -51,6 +52,8 @@ PENDING marks members that wait for partitions. The last eight rebalances
 follow, each with its reason, its duration and the members that it waited for. Only
 gregor has this history, and it is empty after the group's coordinator has moved.
 
+` + estimateHelp + `
+
 For a streams group it shows why the group is not ready, and its tasks instead of partitions.
 "N behind" counts the changelog offsets that a member's state was missing at its last report.
 Of more than 30 tasks it shows those that do not run, that move, and that lag most.`,
@@ -59,7 +62,7 @@ Of more than 30 tasks it shows those that do not run, that move, and that lag mo
 		ValidArgsFunction: Complete(o, groupNames),
 		Args:              command.Named("name a group: gregor group describe GROUP ('gregor group list' shows them)"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return Show(cmd, o, forEachName(args, group.Describe), func(t io.Writer, reports []*group.Report) { printGroupReports(t, reports, all) })
+			return Show(cmd, o, forEachName(args, lag.DescribeGroup), func(t io.Writer, reports []lag.GroupReport) { printGroupReports(t, reports, all) })
 		},
 	}
 	cmd.Flags().BoolVarP(&all, "all", "a", false, "show all tasks and members of a streams group, and its partitions")

@@ -8,6 +8,7 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/tools/admin/group"
+	"github.com/gregorbroker/gregor/tools/admin/lag"
 	"github.com/gregorbroker/gregor/tools/human"
 )
 
@@ -20,12 +21,13 @@ func printGroups(t io.Writer, list []group.Listed) {
 }
 
 // printGroupReports writes the tables of groups. The argument `all` prints the long tables of streams groups whole.
-func printGroupReports(t io.Writer, reports []*group.Report, all bool) {
+func printGroupReports(t io.Writer, reports []lag.GroupReport, all bool) {
 	for i, r := range reports {
 		if i > 0 {
 			fmt.Fprintln(t)
 		}
-		printGroupReport(r, t, time.Now(), all)
+		printGroupReport(r.Report, t, time.Now(), all)
+		printEstimate(t, r.Lag, r.Estimate)
 	}
 }
 

@@ -22,6 +22,10 @@ func QuotaCommand() *cobra.Command {
   gregor quota list`,
 		withQuotaEntity(&o, listQuotas, &cobra.Command{
 			Use: "list", Short: "List quotas, optionally for one user, client id or address", Args: command.NoArgs,
+			Long: `Lists the quotas that are set. Without DESCRIBE_CONFIGS on the cluster, it lists those that apply
+to your user and address, including defaults, but none that a more specific one overrides. A quota
+of a client id is listed if your user has just used that id, or if you name it with --client-id.
+Apache Kafka always requires the permission.`,
 			Example: "  gregor quota list --user alice -b broker:9092 -o json",
 		}),
 		withQuotaEntity(&o, setQuotas, command.Acts(&cobra.Command{
@@ -94,7 +98,11 @@ func withQuotaEntity(o *Options, run func(*cobra.Command, *Options, quota.Entity
 
 func listQuotas(cmd *cobra.Command, o *Options, e quota.Entity, _ []string) error {
 	return Show(cmd, o, func(ctx context.Context, cl *kgo.Client) ([]quota.Quota, error) {
-		return quota.Describe(ctx, cl, e, false)
+		list, isOwn, err := quota.DescribeVisible(ctx, cl, e)
+		if isOwn {
+			fmt.Fprintln(cmd.ErrOrStderr(), "Note: these are only the quotas that apply to you. All quotas need DESCRIBE_CONFIGS on the cluster.")
+		}
+		return list, err
 	}, printQuotas)
 }
 

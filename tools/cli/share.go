@@ -3,6 +3,7 @@ package cli
 import (
 	"github.com/spf13/cobra"
 
+	"github.com/gregorbroker/gregor/tools/admin/lag"
 	"github.com/gregorbroker/gregor/tools/admin/share"
 	"github.com/gregorbroker/gregor/tools/cli/command"
 )
@@ -44,12 +45,14 @@ LAG includes jobs that wait for their dead letter. It leaves out deleted and com
 and aborted records that the group does not read. LAG is too high where the leader counts offsets:
 in a large backlog that it has not yet examined, after the start of an open transaction with
 read_committed, where compaction has removed counted records or parts of a begun batch, in segments
-that are only in tiered storage, and in partitions that Apache Kafka leads.`,
+that are only in tiered storage, and in partitions that Apache Kafka leads.
+
+` + estimateHelp,
 			Example: `  gregor share describe mails -b broker:9092
   gregor share describe mails -b broker:9092 -o json | jq .lag`,
 			Args: command.Named("name a share group: gregor share describe GROUP ('gregor share list' shows them)"),
 			RunE: func(cmd *cobra.Command, args []string) error {
-				return Show(cmd, &o, forEachName(args, share.Describe), printShareReports)
+				return Show(cmd, &o, forEachName(args, lag.DescribeQueue), printShareReports)
 			},
 		},
 		newShareCreateCommand(&o), newShareResetCommand(&o), newShareDeleteCommand(&o), newShareRedriveCommand(&o),

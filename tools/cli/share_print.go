@@ -7,17 +7,19 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gregorbroker/gregor/tools/admin/lag"
 	"github.com/gregorbroker/gregor/tools/admin/share"
 	"github.com/gregorbroker/gregor/tools/human"
 )
 
 // printShareReports writes the tables of share groups.
-func printShareReports(t io.Writer, reports []*share.Report) {
+func printShareReports(t io.Writer, reports []lag.QueueReport) {
 	for i, r := range reports {
 		if i > 0 {
 			fmt.Fprintln(t)
 		}
-		printShareReport(t, r)
+		printShareReport(t, r.Report)
+		printEstimate(t, r.Lag, r.Estimate)
 	}
 }
 

@@ -22,6 +22,8 @@ import (
 // topInterval is the pause between two screens.
 const topInterval = 2 * time.Second
 
+const ownRowsNote = "Note: these are only the clients of your own user. All clients need DESCRIBE on the cluster."
+
 type topOptions struct {
 	Options
 	query    top.Query
@@ -55,7 +57,9 @@ For topics it counts only the bytes of records, and a request once for each part
 A name with a * is the sum of several small clients, or of topics that you may not describe.
 Counting is always on, and a broker keeps about 1,000 clients and 1,000 topics. Replication, the
 controllers' ports and the schema registry are left out.
-top needs DESCRIBE on the cluster. It names each broker that does not answer or is Apache Kafka,
+Without DESCRIBE on the cluster, top shows only the rows of your own user, and without authentication
+only those of your address. These lack what a broker has summed with other users.
+top names each broker that does not answer or is Apache Kafka,
 and a single output then exits with status 1.`,
 		Example: `  gregor top -b broker:9092
   gregor top --by address --user billing --sort connects
@@ -99,7 +103,11 @@ func (o *topOptions) run(cmd *cobra.Command) error {
 		return o.Run(func(cl *kgo.Client) error { return o.watch(cmd.Context(), cl, out) })
 	}
 	return Show(cmd, &o.Options, func(ctx context.Context, cl *kgo.Client) ([]top.Row, error) {
-		return top.Read(ctx, cl, o.query)
+		rows, isOwn, err := top.ReadVisible(ctx, cl, o.query)
+		if isOwn {
+			fmt.Fprintln(cmd.ErrOrStderr(), ownRowsNote)
+		}
+		return rows, err
 	}, o.printRows)
 }
 
@@ -107,7 +115,7 @@ func (o *topOptions) run(cmd *cobra.Command) error {
 func (o *topOptions) watch(ctx context.Context, cl *kgo.Client, terminal *os.File) error {
 	const clearScreen, cutLongLines, wrapLongLines = "\x1b[H\x1b[J", "\x1b[?7l", "\x1b[?7h"
 	for isFirst := true; ; isFirst = false {
-		rows, err := top.Read(ctx, cl, o.query)
+		rows, isOwn, err := top.ReadVisible(ctx, cl, o.query)
 		switch {
 		case ctx.Err() != nil:
 			return nil
@@ -116,6 +124,9 @@ func (o *topOptions) watch(ctx context.Context, cl *kgo.Client, terminal *os.Fil
 		}
 		var screen strings.Builder
 		fmt.Fprintf(&screen, "%s, %s. Ctrl-C quits.\n", time.Now().Format(time.TimeOnly), human.Count(len(rows), "row", "rows"))
+		if isOwn {
+			fmt.Fprintln(&screen, ownRowsNote)
+		}
 		if err != nil {
 			command.PrintError(&screen, err)
 		}

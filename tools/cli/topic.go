@@ -126,7 +126,8 @@ func newTopicListCommand(o *Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "list", Short: "List topics", Args: command.NoArgs,
 		Long: `list shows each topic with the state of its partitions. SIZE is the sum of all replicas on
-the brokers' disks. It needs DESCRIBE on the cluster, and begins with >= if a broker is missing.`,
+the brokers' disks. It begins with >= if a broker is missing, or is Apache Kafka and denies
+DESCRIBE on the cluster.`,
 		Example: "  gregor topic list -b broker:9092 -o json",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if onlyDeleted {

@@ -24,7 +24,7 @@ func TestClientsPageSetsAQuota(t *testing.T) {
 	b.get("/clients?sort=-in").inRow(markup).click("Set quota").submit("producer_byte_rate", "1MB").confirm()
 	b.get("/clients/addresses").inRow("127.0.0.1").click("Set quota").submit("connection_creation_rate", "5000").confirm()
 	b.await("/quotas", "user root client id "+markup+" 1 MB/s", "address 127.0.0.1 5000/s")
-	open(t, c, "guest").get("/clients").is(http.StatusForbidden).has("DESCRIBE on the cluster")
+	open(t, c, "guest").get("/clients").is(http.StatusOK).has("only the clients of your own user").lacks(markup)
 }
 
 func TestClientsPageNamesABrokerThatDoesNotCount(t *testing.T) {

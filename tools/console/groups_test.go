@@ -17,11 +17,11 @@ import (
 
 	"github.com/gregorbroker/gregor/gregortest"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/tests/rig/faultproxy"
 	"github.com/gregorbroker/gregor/tests/rig/slow"
 	"github.com/gregorbroker/gregor/tests/rig/streamsmember"
 	"github.com/gregorbroker/gregor/tools/admin/group"
 	"github.com/gregorbroker/gregor/tools/console"
-	"github.com/gregorbroker/gregor/tools/console/groups"
 	"github.com/gregorbroker/gregor/tools/console/web"
 )
 
@@ -132,8 +132,17 @@ func TestGroupsShowTheSameLagToAllWhoMayKnowIt(t *testing.T) {
 	c.commit("done", "orders", 4, 50)
 	c.commit("marker", "paid", 1)
 
-	for _, user := range []string{"admin", "reader"} {
-		b := open(t, c.Cluster, user)
+	// Like Apache Kafka, this broker tells no timestamps, so the console must fetch the records.
+	proxy := faultproxy.Start(t, c.Addr(1))
+	proxy.Inject(faultproxy.Fault{Key: kmsg.ListOffsets, Change: func(_ kmsg.Request, resp kmsg.Response) {
+		resp.(*kmsg.ListOffsetsResponse).UnknownTags = kmsg.Tags{}
+	}})
+	withoutTimes := func(user string) *browser {
+		through := connection(t, c.Cluster, user)
+		through.Brokers = []string{proxy.Addr(1)}
+		return openWith(t, console.Options{Connection: through})
+	}
+	for _, b := range []*browser{open(t, c.Cluster, "admin"), open(t, c.Cluster, "watcher"), withoutTimes("reader")} {
 		list := b.await("/groups", markup+" offsets only Empty 0 6 7 d", "before-start offsets only Empty 0 4 8 d", "done offsets only Empty 0 0 0 s", "marker offsets only Empty 0 1 0 s")
 		b.await(list.link(markup), "Lag in records 6 in 3 partitions", "Lag in time 7 d", "orders 0 2 4 2 7 d", "orders 1 0 2 2 5 d", "paid 0 0 2 2 3 d")
 		b.await(groupPath("/group", "marker"), "transaction markers", "Trend Caught up")
@@ -149,7 +158,7 @@ func TestGroupsShowTheSameLagToAllWhoMayKnowIt(t *testing.T) {
 	admin.get("/topics/absent/groups").is(http.StatusNotFound)
 	admin.get(groupPath("/group", "absent")).is(http.StatusNotFound).has("There is no group absent")
 
-	watcher := open(t, c.Cluster, "watcher")
+	watcher := withoutTimes("watcher")
 	watcher.await("/groups", "before-start offsets only Empty 0 4 –", "done offsets only Empty 0 0 0 s",
 		"This requires permission to read the topic")
 	watcher.await(groupPath("/group", markup), "Lag in time – This requires permission to read the topic")
@@ -263,37 +272,6 @@ func TestGroupsStayVisibleWithoutALeader(t *testing.T) {
 	b := open(t, c.Cluster, "")
 	b.await("/groups", "single-0: LEADER_NOT_AVAILABLE", "both offsets only Empty 0 – –", "lucky offsets only Empty 0 1 2 d")
 	b.await(groupPath("/group", "both"), "single-0: LEADER_NOT_AVAILABLE", "Lag in records –", "safe 0 0 1 1 2 d", "single 0 0 – – –")
-}
-
-func TestTrendOfALag(t *testing.T) {
-	t.Parallel()
-	series := func(n int, value func(i int) int) (points []web.Point) {
-		for i := range n {
-			points = append(points, web.Point{At: time.Unix(int64(5*i), 0), Value: float64(value(i))})
-		}
-		return points
-	}
-	for _, c := range []struct {
-		what, want string
-		points     []web.Point
-	}{
-		{"one point", "Measuring", series(1, func(int) int { return 5 })},
-		{"ten seconds", "Measuring", series(3, func(i int) int { return 5 + 100*i })},
-		{"no lag", "Caught up", series(1, func(int) int { return 0 })},
-		{"no change", "Steady in the last 1 min 30 s", series(100, func(int) int { return 1 << 50 })},
-		{"commits", "Steady", series(19, func(i int) int { return 100 + 400*(i%3) })},
-		{"a reset", "Steady", series(19, func(i int) int { return 10 + 5000*(1-min(i/7, 1)) })},
-		{"growth", "Growing by 20 records/s", series(4, func(i int) int { return 5 + 100*i })},
-		{"growth with commits", "Growing", series(19, func(i int) int { return 100*i + 200*(i%3) })},
-		{"a small part of a large lag", "Catching up in about 2 h 46 min", series(10, func(i int) int { return 10_000_000 - 5000*i })},
-		{"the end", "Catching up in less than a minute", series(10, func(i int) int { return 1000 - 100*i })},
-		{"after growth", "Catching up in about 7 min", series(120, func(i int) int { return 100 * min(i, 200-i) })},
-		{"very slow", "Catching up in more than a month", series(10, func(i int) int { return 1<<50 - i })},
-	} {
-		if got := groups.TrendOf(c.points); !strings.HasPrefix(got.Word+" "+got.Detail, c.want) {
-			t.Errorf("%s: the trend is %v, want %s", c.what, got, c.want)
-		}
-	}
 }
 
 func TestScaleListsOfGroups(t *testing.T) {

@@ -149,8 +149,8 @@ func TestQueueIsResetAndDeletedByThoseWhoMay(t *testing.T) {
 	form := b.await(page, "Backlog 4", "has no dead-letter topic").lacks("Redrive").click("Reset")
 
 	watcher := open(t, c.Cluster, "watcher")
-	watcher.await("/queues", markup+" mails Empty 0 – – – 4 –")
-	watcher.await(page, "permission to describe the queue's configuration", "permission to read the topic").click("Settings").has("GROUP_AUTHORIZATION_FAILED")
+	watcher.await("/queues", markup+" mails Empty 0 – – – 4 9 d")
+	watcher.await(page, "permission to describe the queue's configuration", "Oldest record 9 d").click("Settings").has("GROUP_AUTHORIZATION_FAILED")
 	watcher.get(form.url).submit("to", "latest").finish("confirm", markup).has("Failed", "GROUP_AUTHORIZATION_FAILED")
 	watcher.get(groupPath("/queue/delete", markup)).is(http.StatusForbidden)
 	watcher.get("/queues/create").submit("queue", "other", "topics", "mails").is(http.StatusForbidden)

@@ -121,7 +121,7 @@ func TestLagCountsPartitionsWithoutAnOffset(t *testing.T) {
 	})
 	p.run("group list").want(0, `Empty +6\n$`, `^$`)
 	p.run("group list -o json").want(0, `"lag":6,"uncommitted":5`, `^$`)
-	p.run("group describe g").want(0, ` 6\n\nTOPIC.*\nt +0 +1 +2 +1 +-\nt +1 +- +5 +5 +-\n$`, `^$`)
+	p.run("group describe g").want(0, ` 6\n\nTOPIC.*\nt +0 +1 +2 +1 +-\nt +1 +- +5 +5 +-\n\nLAG IN TIME .*\n\d.* t-\d +`, `^$`)
 	p.run("kafka-consumer-groups.sh --describe --group g").want(0, `CLIENT-ID *\ng +t +0 +1 +2 +1 [- ]*\n*$`, ``)
 }
 

@@ -23,6 +23,7 @@ import (
 	"github.com/gregorbroker/gregor/tools/admin/config"
 	"github.com/gregorbroker/gregor/tools/admin/doctor"
 	"github.com/gregorbroker/gregor/tools/admin/group"
+	"github.com/gregorbroker/gregor/tools/admin/lag"
 	"github.com/gregorbroker/gregor/tools/admin/logdir"
 	"github.com/gregorbroker/gregor/tools/admin/moves"
 	"github.com/gregorbroker/gregor/tools/admin/quorum"
@@ -71,7 +72,7 @@ var jsonCommands = []struct {
 	{"config unset", "group json consumer.session.timeout.ms", config.Changed{}},
 	{"consume", "segments", nil},
 	{"doctor", "-b LOGINS", doctor.Finding{}},
-	{"group describe", "consumer", group.Report{}},
+	{"group describe", "consumer", lag.GroupReport{}},
 	{"group list", "", group.Listed{}},
 	{"group reset", "json segments --to earliest --execute", group.Reset{}},
 	{"group delete", "json", group.Deleted{}},
@@ -89,7 +90,7 @@ var jsonCommands = []struct {
 	{"share reset", "created --to earliest", share.Reset{}},
 	{"share redrive", "created --dead-letter-topic segments --dry-run", share.Redriven{}},
 	{"share delete", "created", share.Deleted{}},
-	{"share describe", "workers", share.Report{}},
+	{"share describe", "workers", lag.QueueReport{}},
 	{"share jobs", "workers", share.Jobs{}},
 	{"share list", "", share.Report{}},
 	{"topic create", "new", nil},

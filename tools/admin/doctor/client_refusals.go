@@ -75,7 +75,7 @@ func (e *examination) usageByTopic(ctx context.Context) []sample {
 		return e.byTopic.samples
 	}
 	answers := askEach(e.Report, e.answering, func(r *Report, v *visit) []extensions.UsagePeriod {
-		periods, err := top.Ask(ctx, v, extensions.UsageRequest{Periods: 2, Topics: true, WithoutNodes: true})
+		periods, err := v.usage(ctx, extensions.UsageRequest{Periods: 2, Topics: true, WithoutNodes: true})
 		if !errors.Is(err, top.ErrNotCounted) {
 			r.answered(clientsCheck, err)
 		}

@@ -42,6 +42,7 @@ type clientChecks struct {
 	limitedAddresses []string // a quota has refused their connections
 	hasNoQuotas      bool     // is found out only if a client is throttled
 	brokerCount      int      // that have answered
+	isOwn            bool     // the samples are only those of the asking user
 	handlerNanos     int64    // of all applications in the complete periods
 }
 
@@ -57,8 +58,11 @@ func (r *clientChecks) ask(ctx context.Context, brokers []*visit) {
 	answers, errs := make([][]extensions.UsagePeriod, len(brokers)), make([]error, len(brokers))
 	parallel.For(len(brokers), len(brokers), func(i int) {
 		wanted := extensions.UsageRequest{Periods: 1 + judgedPeriods, WithoutNodes: true}
-		answers[i], errs[i] = top.Ask(ctx, brokers[i], wanted)
+		answers[i], errs[i] = brokers[i].usage(ctx, wanted)
 	})
+	if r.isOwn = seesOnlyOwnClients(brokers); r.isOwn {
+		r.Forbidden = append(r.Forbidden, "the clients of other users")
+	}
 	var foreign []string
 	for i, err := range errs {
 		if errors.Is(err, top.ErrNotCounted) {
@@ -74,6 +78,18 @@ func (r *clientChecks) ask(ctx context.Context, brokers []*visit) {
 		resp, err := kmsg.NewPtrDescribeClientQuotasRequest().RequestWith(ctx, brokers[0])
 		r.hasNoQuotas = err == nil && resp.ErrorCode == 0 && len(resp.Entries) == 0
 	}
+}
+
+// usage returns what all clients have done, or else those of the user.
+func (v *visit) usage(ctx context.Context, wanted extensions.UsageRequest) ([]extensions.UsagePeriod, error) {
+	if v.lacks(kmsg.ACLOperationDescribe) {
+		return top.AskOwn(ctx, v, wanted)
+	}
+	return top.Ask(ctx, v, wanted)
+}
+
+func seesOnlyOwnClients(brokers []*visit) bool {
+	return slices.ContainsFunc(brokers, func(v *visit) bool { return v.lacks(kmsg.ACLOperationDescribe) })
 }
 
 // addPeriods takes the samples from the answer of one broker.
@@ -113,6 +129,9 @@ func (r *clientChecks) judge() {
 	r.limitGroupCreator()
 	// A quota that is too weak must not hide that the application still takes the time.
 	busy, others := findOffenders(takesMostTime(r.brokerCount, r.handlerNanos), familyKeys, r.samples)
+	if r.isOwn { // the time of the other users is not known
+		busy, others = nil, r.samples
+	}
 	for _, o := range busy {
 		r.warn(o.where(), "its requests are slow and take most of the brokers' time, so other clients may have to wait",
 			"See 'gregor top --by user'. If the disks are healthy, add brokers, or "+o.byteQuotaAdvice(r.brokerCount, others))

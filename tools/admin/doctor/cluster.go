@@ -31,7 +31,7 @@ func (e *examination) quorum(ctx context.Context) {
 	defer nc.Close()
 	ctx, cancel := context.WithTimeout(ctx, e.dialer.Timeout)
 	defer cancel()
-	v := &visit{exchange: conn.NewExchange(nc, clientID), versions: e.first.versions}
+	v := &visit{exchange: conn.NewExchange(nc, clientID), versions: e.first.versions, access: e.first.access}
 	began := time.Now()
 	req := describeQuorum()
 	extensions.ClockDifferencesTag.Ask(&req.UnknownTags)

@@ -19,7 +19,7 @@ import (
 
 // configs returns the values of some keys, by resource, for a check. Resources with errors are left out.
 func (r *Report) configs(ctx context.Context, v *visit, check string, kind kmsg.ConfigResourceType, names []string, keys ...string) map[string]map[string]string {
-	resources, err := config.Ask(ctx, v, kind, names, keys...)
+	resources, err := r.askConfigs(ctx, v, check, kind, names, keys...)
 	if !r.answered(check, err) {
 		return nil
 	}
@@ -31,6 +31,18 @@ func (r *Report) configs(ctx context.Context, v *visit, check string, kind kmsg.
 		out[resource.ResourceName] = config.Values(&resource)
 	}
 	return out
+}
+
+// askConfigs is config.Ask for the resources whose configuration the user may describe. It records the others.
+func (r *Report) askConfigs(ctx context.Context, v *visit, check string, kind kmsg.ConfigResourceType, names []string, keys ...string) ([]kmsg.DescribeConfigsResponseResource, error) {
+	readable, err := v.withReadableConfigs(ctx, kind, names)
+	if err != nil {
+		return nil, err
+	}
+	if len(readable) < len(names) {
+		r.Forbidden = append(r.Forbidden, check)
+	}
+	return config.Ask(ctx, v, kind, readable, keys...)
 }
 
 // brokerConfigs returns the values of some keys on the visited broker.

@@ -101,7 +101,8 @@ func (e *examination) describeStandstills(ctx context.Context, groups []laggingG
 	defer cl.Close()
 	reads := e.usageByTopic(ctx)
 	all := askEach(e.Report, groups, func(r *Report, g laggingGroup) *standstill {
-		s := &standstill{laggingGroup: g, described: &group.Report{}, clients: e.clients, reads: reads, now: e.now}
+		s := &standstill{laggingGroup: g, described: &group.Report{}, clients: e.clients, reads: reads, now: e.now,
+			hasOnlyOwnClients: seesOnlyOwnClients(e.answering)}
 		if g.Members == 0 || e.isPartlyDown() {
 			return s
 		}

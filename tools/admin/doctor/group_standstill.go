@@ -43,6 +43,8 @@ type standstill struct {
 	described      *group.Report
 	clients, reads []sample // the usage of all applications, without and with topics
 	now            time.Time
+	// hasOnlyOwnClients means that the usage lacks the members that log in as other users.
+	hasOnlyOwnClients bool
 }
 
 // verdict explains a standstill by one of its partitions.
@@ -94,6 +96,8 @@ func (s *standstill) judgePartition(p laggingPartition) verdict {
 	// A consumer that commits after a number of records waits for that number.
 	isUnusual := isSteady && isLong && p.Lag > 2*int64(p.Step)
 	switch {
+	case s.hasOnlyOwnClients && !anyOf(m, s.clients, func(sample) bool { return true }):
+		return explain(false, owner+" is a client of another user, whose requests you may not see", "Unless it has paused on purpose, "+restart)
 	case s.receivesWithoutCommits(m, p):
 		return explain(isUnusual, owner+" receives records, but commits none",
 			"Unless it is collecting a batch, "+restart)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/tools/admin"
 )
@@ -61,8 +62,8 @@ func (r *Report) logSizes(ctx context.Context, v *visit, check string, partition
 	if len(partitions) == 0 {
 		return nil
 	}
-	resp, err := admin.DescribeLogDirs(ctx, v, partitions)
-	if resp == nil && !r.answered(check, err) {
+	resp, err := admin.DescribeLogDirs(ctx, v, partitions, extensions.VisibleSizesTag.Set)
+	if !r.answered(check, err) {
 		return nil
 	}
 	sizes := byPartition{}

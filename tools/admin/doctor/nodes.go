@@ -78,6 +78,9 @@ func (r *Report) askNodes(ctx context.Context, brokers []*visit) (nodes []nodeRe
 	answers, errs := make([]extensions.Services, len(brokers)), make([]error, len(brokers))
 	parallel.For(len(brokers), len(brokers), func(i int) {
 		answers[i], _, errs[i] = extensions.GetReport.Send(ctx, brokers[i].Request, wanted)
+		if access := brokers[i].access; answers[i].Peer == nil && access != nil { // the call was not sent
+			answers[i].Peer = &extensions.PeerCheck{Node: ids.NodeID(access.Broker)}
+		}
 	})
 	var allowing, foreign []string
 	var forbidding []nodeReport

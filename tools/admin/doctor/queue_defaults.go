@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
-	"github.com/gregorbroker/gregor/tools/admin/config"
 	"github.com/gregorbroker/gregor/tools/admin/share"
 )
 
@@ -25,7 +24,7 @@ func (e *examination) queueDefaults(ctx context.Context, backlogs []backlog) {
 		}
 	}
 	order := prop.GregorShareOrder.Name()
-	groups, err := config.Ask(ctx, e.answering[0], kmsg.ConfigResourceTypeGroupConfig, slices.Sorted(maps.Keys(topicOf)),
+	groups, err := e.askConfigs(ctx, e.answering[0], check, kmsg.ConfigResourceTypeGroupConfig, slices.Sorted(maps.Keys(topicOf)),
 		order, share.RetryDelayKey, share.LetterTopicKey)
 	e.answered(check, err)
 	for _, g := range groups {

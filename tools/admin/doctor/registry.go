@@ -32,7 +32,11 @@ func (e *examination) registry(ctx context.Context) {
 	answers := make([]extensions.Services, len(e.answering))
 	errs := make([]error, len(e.answering))
 	parallel.For(len(e.answering), len(e.answering), func(i int) { // each broker may wait for the topic
-		answers[i], _, errs[i] = extensions.CheckRegistry.Send(ctx, e.answering[i].Request, extensions.None{})
+		call := extensions.CheckRegistry
+		if e.answering[i].lacks(kmsg.ACLOperationDescribe) {
+			call = extensions.FindRegistry
+		}
+		answers[i], _, errs[i] = call.Send(ctx, e.answering[i].Request, extensions.None{})
 	})
 	health, served := map[int32]extensions.RegistryHealth{}, false
 	for i, a := range answers {

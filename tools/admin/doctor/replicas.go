@@ -46,7 +46,7 @@ func (e *examination) fewReplicas(ctx context.Context) {
 		}
 	}
 	key := prop.MinInsyncReplicas.Name()
-	topics, err := config.Ask(ctx, e.running[0], kmsg.ConfigResourceTypeTopic, slices.Sorted(maps.Keys(replicas)), key)
+	topics, err := e.askConfigs(ctx, e.running[0], replicasCheck, kmsg.ConfigResourceTypeTopic, slices.Sorted(maps.Keys(replicas)), key)
 	if !e.answered(replicasCheck, err) {
 		return
 	}

@@ -12,9 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/tools/admin"
-	"github.com/gregorbroker/gregor/tools/admin/config"
 	"github.com/gregorbroker/gregor/tools/admin/group"
 	"github.com/gregorbroker/gregor/tools/human"
 )
@@ -112,7 +112,7 @@ func (r *Report) standbys(ctx context.Context, brokers []*visit, groups []*group
 			large = append(large, g.Group)
 		}
 	}
-	resources, err := config.Ask(ctx, brokers[0], kmsg.ConfigResourceTypeGroupConfig, large, key)
+	resources, err := r.askConfigs(ctx, brokers[0], standbysCheck, kmsg.ConfigResourceTypeGroupConfig, large, key)
 	if !r.answered(standbysCheck, err) {
 		return
 	}
@@ -140,7 +140,7 @@ func (r *Report) changelogSizes(ctx context.Context, brokers []*visit, groups []
 	}
 	sizes := map[ids.TopicPartition]int64{}
 	byBroker := askEach(r, brokers, func(r *Report, v *visit) []kmsg.DescribeLogDirsResponseDir {
-		resp, err := admin.DescribeLogDirs(ctx, v, changelogs)
+		resp, err := admin.DescribeLogDirs(ctx, v, changelogs, extensions.VisibleSizesTag.Set)
 		if !r.answered(standbysCheck, err) {
 			return nil
 		}

@@ -35,6 +35,7 @@ type visit struct {
 	versions     *kmsg.ApiVersionsResponse
 	cluster      string                 // id
 	conflicts    []string               // of its history of the metadata
+	access       *extensions.Access     // of the user; nil = not known
 	metadata     *kmsg.MetadataResponse // only one broker is asked for it, and the visits share the response
 }
 
@@ -80,7 +81,8 @@ func (v *visit) introduce(ctx context.Context) error {
 	}
 	v.cluster = described.ClusterID
 	v.conflicts, _ = extensions.ConflictsTag.Get(&described.UnknownTags) // before the next response reuses the buffer
-	return nil
+	v.access, err = admin.OwnAccess(ctx, v, extensions.AccessRequest{})
+	return err
 }
 
 // client returns a client for a check that must find leaders or coordinators.
@@ -99,6 +101,9 @@ func (v *visit) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, e
 	newest := v.version(req.Key())
 	if newest < 0 {
 		return nil, kerr.UnsupportedVersion
+	}
+	if v.isDenied(req) {
+		return nil, kerr.ClusterAuthorizationFailed
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()

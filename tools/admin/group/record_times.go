@@ -14,7 +14,7 @@ type Position = extensions.Position
 const NoRecord = extensions.NoRecord
 
 // AskRecordTimes returns the timestamps, in ms, of the first records at or after positions, as far as their leader
-// knows them. Only gregor answers, and only to a user with CLUSTER_ACTION.
+// knows them. Only gregor answers.
 func AskRecordTimes(ctx context.Context, leader *kgo.Broker, list []Position) (map[Position]int64, error) {
 	times, _, err := extensions.FindRecordTimes.Send(ctx, leader.Request, list)
 	if err != nil {

@@ -17,6 +17,7 @@ import (
 	"github.com/gregorbroker/gregor/internal/parallel"
 	"github.com/gregorbroker/gregor/internal/sleep"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/tools/admin/config"
 	"github.com/gregorbroker/gregor/tools/admin/moves"
 	"github.com/gregorbroker/gregor/tools/human"
@@ -155,7 +156,7 @@ func (c *Cordoning) wait(ctx context.Context, cl *kgo.Client, cordoned []string)
 		return d.Err == nil && d.Cordoned != isAmong(cordoned, d.Path)
 	}
 	for end := time.Now().Add(cordonLimit); ; {
-		dirs, err := describeBroker(ctx, cl, c.Broker, nil, nil)
+		dirs, err := describeBroker(ctx, cl, c.Broker, nil, nil, extensions.StraysTag.Ask)
 		switch {
 		case err != nil:
 			return nil, fmt.Errorf("cordoned.log.dirs is changed, but broker %d does not confirm it: %w", c.Broker, err)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -70,6 +71,16 @@ var errFenced = errors.New("it is down, so its log directories are not known; st
 // contain the replicas of the named topics, or of all. The error has a line for each broker that did not answer, and
 // the directories of the others are returned with it. A failed directory is no such error: see Dir.Err.
 func Describe(ctx context.Context, cl *kgo.Client, brokers []int32, topics []string) ([]Dir, error) {
+	return describe(ctx, cl, brokers, topics, extensions.StraysTag.Ask)
+}
+
+// DescribeSizes is like Describe for all brokers, but only the replicas and errors of the directories are certain to be
+// set. gregor's brokers answer it for the topics that the user may describe, without a permission on the cluster.
+func DescribeSizes(ctx context.Context, cl *kgo.Client, topics []string) ([]Dir, error) {
+	return describe(ctx, cl, nil, topics, extensions.VisibleSizesTag.Set)
+}
+
+func describe(ctx context.Context, cl *kgo.Client, brokers []int32, topics []string, tag func(*kmsg.Tags)) ([]Dir, error) {
 	running, err := admin.Brokers(ctx, cl)
 	if err != nil {
 		return nil, err
@@ -93,7 +104,7 @@ func Describe(ctx context.Context, cl *kgo.Client, brokers []int32, topics []str
 		asking.Go(func() {
 			err := ErrNoBroker
 			if slices.Contains(known, id) {
-				dirs[i], err = describeBroker(ctx, cl, id, partitions, wanted)
+				dirs[i], err = describeBroker(ctx, cl, id, partitions, wanted, tag)
 			} else if slices.Contains(fenced, id) {
 				err = errFenced
 			}
@@ -135,8 +146,8 @@ func fencedBrokers(ctx context.Context, cl *kgo.Client) (out []int32, _ error) {
 
 // describeBroker asks for the given partitions, or for all if they are nil. It keeps the replicas of the wanted
 // topics, or of all if there are none.
-func describeBroker(ctx context.Context, cl *kgo.Client, id int32, partitions []ids.TopicPartition, wanted map[string]bool) ([]Dir, error) {
-	resp, err := admin.DescribeLogDirs(ctx, cl.Broker(int(id)), partitions, extensions.StraysTag.Ask)
+func describeBroker(ctx context.Context, cl *kgo.Client, id int32, partitions []ids.TopicPartition, wanted map[string]bool, tag func(*kmsg.Tags)) ([]Dir, error) {
+	resp, err := admin.DescribeLogDirs(ctx, cl.Broker(int(id)), partitions, tag)
 	if err != nil {
 		return nil, err
 	}

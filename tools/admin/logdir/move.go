@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor/internal/sleep"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/tools/admin"
 	"github.com/gregorbroker/gregor/tools/human"
@@ -150,7 +151,7 @@ func (m *Move) wait(ctx context.Context, cl *kgo.Client, moves []Moved) error {
 	defer end()
 	progressed := time.Now()
 	for delay := 10 * time.Millisecond; ; delay = min(2*delay, time.Second) {
-		dirs, err := describeBroker(ctx, cl, m.Broker, asked, nil)
+		dirs, err := describeBroker(ctx, cl, m.Broker, asked, nil, extensions.StraysTag.Ask)
 		i := slices.IndexFunc(dirs, func(d Dir) bool { return d.Path == m.To })
 		if err != nil || i < 0 || ctx.Err() != nil {
 			return fmt.Errorf("the moves may go on, and 'gregor logdir list --replicas' shows them: %w", cmp.Or(context.Cause(ctx), err, admin.ErrNoAnswer))

@@ -43,17 +43,16 @@ func (e Entity) Cell(kind string) string {
 // Describe returns the quotas of the entities that contain e, sorted. If exact is set, it returns only those of e.
 func Describe(ctx context.Context, cl *kgo.Client, e Entity, exact bool) ([]Quota, error) {
 	found, err := Find(ctx, cl, e, nil, exact)
-	cells := func(quotas []Quota) (out []string) { // in the order of sorting
-		for _, kind := range slices.Backward(EntityTypes) {
-			out = append(out, quotas[0].Entity.Cell(kind))
+	return slices.SortedFunc(slices.Values(slices.Concat(found...)), compareQuotas), err
+}
+
+func compareQuotas(a, b Quota) int {
+	for _, kind := range slices.Backward(EntityTypes) {
+		if order := cmp.Compare(a.Entity.Cell(kind), b.Entity.Cell(kind)); order != 0 {
+			return order
 		}
-		return out
 	}
-	slices.SortFunc(found, func(a, b []Quota) int { return slices.Compare(cells(a), cells(b)) })
-	for _, quotas := range found {
-		slices.SortFunc(quotas, func(a, b Quota) int { return cmp.Compare(a.Key, b.Key) })
-	}
-	return slices.Concat(found...), err
+	return cmp.Compare(a.Key, b.Key)
 }
 
 // Find returns the quotas of each entity that contains e, and any name or the default of the types in anyOf. If exact

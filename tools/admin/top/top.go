@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -35,9 +36,56 @@ func Ask(ctx context.Context, broker kmsg.Requestor, wanted extensions.UsageRequ
 	return answer.Usage, nil
 }
 
+// AskOwn is like Ask for the rows of the asking user. It needs no permission.
+func AskOwn(ctx context.Context, broker kmsg.Requestor, wanted extensions.UsageRequest) ([]extensions.UsagePeriod, error) {
+	periods, isKnown, err := extensions.GetOwnUsage.Send(ctx, broker.Request, wanted)
+	if err == nil && !isKnown {
+		return nil, fmt.Errorf("%w or an older gregor", ErrNotCounted)
+	}
+	return periods, err
+}
+
 // Read returns the rates of the last 10 to 20 seconds, the largest first. If brokers are missing, it returns the sums
 // of the others, and an admin.Partial error that names each missing broker.
 func Read(ctx context.Context, cl *kgo.Client, q Query) ([]Row, error) {
+	return read(ctx, cl, q, Ask)
+}
+
+// ReadOwn is like Read for the rows of the asking user.
+func ReadOwn(ctx context.Context, cl *kgo.Client, q Query) ([]Row, error) {
+	return read(ctx, cl, q, AskOwn)
+}
+
+// ReadVisible is Read, or ReadOwn for a user without DESCRIBE on the cluster.
+func ReadVisible(ctx context.Context, cl *kgo.Client, q Query) (rows []Row, isOwn bool, err error) {
+	var denied atomic.Bool
+	rows, err = read(ctx, cl, q, func(ctx context.Context, broker kmsg.Requestor, wanted extensions.UsageRequest) ([]extensions.UsagePeriod, error) {
+		periods, isOwn, err := askVisible(ctx, broker, wanted)
+		if isOwn {
+			denied.Store(true)
+		}
+		return periods, err
+	})
+	return rows, denied.Load(), err
+}
+
+// askVisible is Ask, or AskOwn for a user without DESCRIBE on the cluster.
+func askVisible(ctx context.Context, broker kmsg.Requestor, wanted extensions.UsageRequest) (periods []extensions.UsagePeriod, isOwn bool, _ error) {
+	access, err := admin.OwnAccess(ctx, broker, extensions.AccessRequest{})
+	if err != nil {
+		return nil, false, err
+	}
+	ask := Ask
+	if isOwn = admin.LacksOnCluster(access, kmsg.ACLOperationDescribe); isOwn {
+		ask = AskOwn
+	}
+	periods, err = ask(ctx, broker, wanted)
+	return periods, isOwn, err
+}
+
+type askFunc = func(context.Context, kmsg.Requestor, extensions.UsageRequest) ([]extensions.UsagePeriod, error)
+
+func read(ctx context.Context, cl *kgo.Client, q Query, ask askFunc) ([]Row, error) {
 	cluster, err := describeCluster(ctx, cl)
 	if err != nil {
 		return nil, err
@@ -58,7 +106,7 @@ func Read(ctx context.Context, cl *kgo.Client, q Query) ([]Row, error) {
 			return
 		}
 		wanted := extensions.UsageRequest{Periods: 2, Topics: q.HasTopics(), WithoutNodes: q.hidesNodes()}
-		answers[i], errs[i] = Ask(limited, cl.Broker(int(brokers[i].NodeID)), wanted)
+		answers[i], errs[i] = ask(limited, cl.Broker(int(brokers[i].NodeID)), wanted)
 	})
 	if denied := error(kerr.ClusterAuthorizationFailed); slices.Contains(errs, denied) && !slices.Contains(errs, nil) {
 		return nil, denied

@@ -30,8 +30,8 @@ func List(ctx context.Context, cl *kgo.Client) ([]Sized, error) {
 	}
 	limited, cancel := context.WithTimeout(ctx, sizesTimeout)
 	defer cancel()
-	// The result shows which sizes are missing. A user who may describe only topics must still get the list.
-	dirs, _ := logdir.Describe(limited, cl, nil, nil)
+	// The result shows which sizes are missing. Apache Kafka tells none without DESCRIBE on the cluster.
+	dirs, _ := logdir.DescribeSizes(limited, cl, nil)
 	return WithSizes(list, dirs), err
 }
 

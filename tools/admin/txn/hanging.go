@@ -87,7 +87,7 @@ func searched(ctx context.Context, cl *kgo.Client, named []ids.TopicPartition, b
 		topics, err := admin.DescribeTopicsOf(ctx, cl, named)
 		return topics, named, err
 	}
-	topics, err := admin.DescribeTopics(ctx, cl, nil)
+	topics, err := admin.DescribeTopicsWithOperations(ctx, cl, nil)
 	var all []ids.TopicPartition
 	for _, name := range slices.Sorted(maps.Keys(topics)) {
 		for _, p := range topics[name].Partitions {

@@ -30,6 +30,8 @@ func DescribeProducers(ctx context.Context, cl *kgo.Client, topics admin.Topics,
 		}
 		if err := topics.CheckLeader(tp); err != nil && (broker == Leaders || !errors.Is(err, kerr.LeaderNotAvailable)) {
 			out[tp] = Producers{Err: err}
+		} else if !topics.MayRead(tp.Topic) { // the denial would be an entry in the audit log
+			out[tp] = Producers{Err: kerr.TopicAuthorizationFailed}
 		} else {
 			out[tp], byTopic[tp.Topic] = Producers{Err: admin.ErrNoAnswer}, append(byTopic[tp.Topic], tp.Partition)
 		}

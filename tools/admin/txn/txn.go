@@ -234,7 +234,11 @@ func AddHeld(ctx context.Context, cl *kgo.Client, list []Transaction) error {
 		}
 	}
 	partitions = slices.Compact(slices.SortedFunc(slices.Values(partitions), ids.TopicPartition.Compare))
-	topics, err := admin.DescribeTopicsOf(ctx, cl, partitions)
+	names := []string{}
+	for topic := range admin.ByTopic(partitions) {
+		names = append(names, topic)
+	}
+	topics, err := admin.DescribeTopicsWithOperations(ctx, cl, names)
 	if err != nil {
 		return err
 	}

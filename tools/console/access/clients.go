@@ -33,7 +33,7 @@ func clientLinks() (links []web.Link) {
 }
 
 func listClients(r *web.Request, q top.Query) (web.View, error) {
-	all, err := top.Read(r.Context(), r.Client, q)
+	all, isOwn, err := top.ReadVisible(r.Context(), r.Client, q)
 	if err != nil && !admin.IsPartial(err) {
 		return web.View{}, web.Explained(r, "top", err)
 	}
@@ -44,7 +44,7 @@ func listClients(r *web.Request, q top.Query) (web.View, error) {
 	rows, paging := web.List(r, all, func(row top.Row) string {
 		return strings.Join(append([]string{row.User, row.ClientID, row.Address, row.Topic}, row.Software...), " ")
 	}, orders)
-	view := web.View{Title: web.Clients.Text, Body: clientsPage(r, q, rows, paging, err)}
+	view := web.View{Title: web.Clients.Text, Body: clientsPage(r, q, rows, paging, isOwn, err)}
 	if r.URL.Path != web.Clients.URL {
 		view.Title, view.Parents = "Clients by "+q.By[0], []web.Link{web.Clients}
 	}

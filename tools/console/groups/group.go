@@ -83,9 +83,7 @@ func showLag(r *web.Request, g describedGroup) templ.Component {
 	l := groupLag(g.Group, "", group.Progress{Lag: g.Lag, Uncommitted: g.Uncommitted, Partitions: g.Partitions})
 	measure(r, l)
 	g.standsStill = g.Lag > 0 && standingStill(r, g.Coordinator)[g.Group]
-	ageOf := func(p group.Partition) age {
-		return l.times.inPartition(firstUnread(p), p.Lag)
-	}
+	ageOf := l.AgeInGroup
 	rows, paging := web.List(r, g.Partitions, nil, web.Orders[group.Partition]{
 		"topic": func(a, b group.Partition) int { return cmp.Compare(a.Topic, b.Topic) },
 		"lag":   func(a, b group.Partition) int { return cmp.Compare(a.Lag, b.Lag) },

@@ -208,11 +208,11 @@ func lagTab(r *web.Request, g describedGroup, l *lag, deleted int64, partitions 
 					}()
 				}
 				ctx = templ.InitializeContext(ctx)
-				templ_7745c5c3_Err = web.Stat("Lag in records", web.Number(l.records), g.lagNote()).Render(ctx, templ_7745c5c3_Buffer)
+				templ_7745c5c3_Err = web.Stat("Lag in records", web.Number(l.Records), g.lagNote()).Render(ctx, templ_7745c5c3_Buffer)
 				if templ_7745c5c3_Err != nil {
 					return templ_7745c5c3_Err
 				}
-				templ_7745c5c3_Err = web.Stat("Lag in time", l.age.String(), l.ageNote()).Render(ctx, templ_7745c5c3_Buffer)
+				templ_7745c5c3_Err = web.Stat("Lag in time", ageText(l.Age), l.ageNote()).Render(ctx, templ_7745c5c3_Buffer)
 				if templ_7745c5c3_Err != nil {
 					return templ_7745c5c3_Err
 				}
@@ -491,7 +491,7 @@ func partitionTable(r *web.Request, g describedGroup, rows []group.Partition, pa
 							return templ_7745c5c3_Err
 						}
 						var templ_7745c5c3_Var23 string
-						templ_7745c5c3_Var23, templ_7745c5c3_Err = templ.JoinStringErrs(ageOf(p).String())
+						templ_7745c5c3_Var23, templ_7745c5c3_Err = templ.JoinStringErrs(ageText(ageOf(p)))
 						if templ_7745c5c3_Err != nil {
 							return templ.Error{Err: templ_7745c5c3_Err, FileName: `groups/group.templ`, Line: 89, Col: 45}
 						}

@@ -76,7 +76,7 @@ func (l *lag) recordPoints() (points []web.Point) {
 // agePoints returns the lag in seconds over time; nothing if the present one is not known.
 func (l *lag) agePoints() (points []web.Point) {
 	for _, s := range l.samples {
-		if s.age >= 0 && l.age.problem == "" {
+		if s.age >= 0 && l.Age.Problem == "" {
 			points = append(points, web.Point{At: time.UnixMilli(s.ms), Value: s.age.Seconds()})
 		}
 	}

@@ -38,7 +38,7 @@ var rowOrders = web.Orders[*row]{
 	"name":  func(a, b *row) int { return cmp.Compare(a.Group, b.Group) },
 	"kind":  func(a, b *row) int { return cmp.Compare(a.kind(), b.kind()) },
 	"state": func(a, b *row) int { return cmp.Compare(a.State, b.State) },
-	"lag":   func(a, b *row) int { return cmp.Compare(a.lag.records, b.lag.records) },
+	"lag":   func(a, b *row) int { return cmp.Compare(a.lag.Records, b.lag.Records) },
 }
 
 // sortsByLag reports whether the lag of all rows is needed, and not only that of the shown ones.
@@ -48,7 +48,7 @@ func sortsByLag(r *web.Request) bool { return strings.TrimPrefix(r.Param("sort")
 func listAll(r *web.Request) (groups, queues []*row, _ error) {
 	listed, err := group.List(r.Context(), r.Client)
 	for _, g := range listed {
-		if one := (&row{Listed: g, members: -1, lag: &lag{records: -1}}); g.IsShare() {
+		if one := (&row{Listed: g, members: -1, lag: unknownLag()}); g.IsShare() {
 			queues = append(queues, one)
 		} else {
 			groups = append(groups, one)
@@ -90,7 +90,7 @@ func addLags(r *web.Request, rows []*row, topic string) (map[string]group.Progre
 func markStandstills(r *web.Request, rows []*row) {
 	var coordinators []int32
 	for _, g := range rows {
-		if !g.IsShare() && g.lag.records > 0 {
+		if !g.IsShare() && g.lag.Records > 0 {
 			coordinators = append(coordinators, g.Coordinator())
 		}
 	}

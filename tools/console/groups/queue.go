@@ -139,9 +139,7 @@ func showBacklog(r *web.Request, q describedQueue) templ.Component {
 	measure(r, l)
 	letters, err := countLetters(r, q.Group)
 	q.problem = errors.Join(q.problem, err)
-	ageOf := func(p share.Partition) age {
-		return l.times.inPartition(position(p.Topic, p.Partition, p.Start), p.Lag)
-	}
+	ageOf := l.AgeInQueue
 	rows, paging := web.List(r, q.Partitions, nil, web.Orders[share.Partition]{
 		"topic":   func(a, b share.Partition) int { return cmp.Compare(a.Topic, b.Topic) },
 		"lag":     func(a, b share.Partition) int { return cmp.Compare(a.Lag, b.Lag) },

@@ -579,11 +579,11 @@ func backlogTab(r *web.Request, q describedQueue, l *lag, letters deadLetters, p
 					}()
 				}
 				ctx = templ.InitializeContext(ctx)
-				templ_7745c5c3_Err = web.Stat("Backlog", web.Number(l.records), "Records that are not finished").Render(ctx, templ_7745c5c3_Buffer)
+				templ_7745c5c3_Err = web.Stat("Backlog", web.Number(l.Records), "Records that are not finished").Render(ctx, templ_7745c5c3_Buffer)
 				if templ_7745c5c3_Err != nil {
 					return templ_7745c5c3_Err
 				}
-				templ_7745c5c3_Err = web.Stat("Oldest record", l.age.String(), l.ageNote()).Render(ctx, templ_7745c5c3_Buffer)
+				templ_7745c5c3_Err = web.Stat("Oldest record", ageText(l.Age), l.ageNote()).Render(ctx, templ_7745c5c3_Buffer)
 				if templ_7745c5c3_Err != nil {
 					return templ_7745c5c3_Err
 				}
@@ -795,7 +795,7 @@ func queuePartitionTable(r *web.Request, q describedQueue, rows []share.Partitio
 							return templ_7745c5c3_Err
 						}
 						var templ_7745c5c3_Var35 string
-						templ_7745c5c3_Var35, templ_7745c5c3_Err = templ.JoinStringErrs(ageOf(p).String())
+						templ_7745c5c3_Var35, templ_7745c5c3_Err = templ.JoinStringErrs(ageText(ageOf(p)))
 						if templ_7745c5c3_Err != nil {
 							return templ.Error{Err: templ_7745c5c3_Err, FileName: `groups/queue.templ`, Line: 146, Col: 45}
 						}

@@ -1,11 +1,7 @@
 // Package groups has the console's pages for groups and queues, and the actions on them.
 //
-// The lag in seconds has the meaning of the metric gregor_consumergroup_lag_seconds. Each page that reads a lag adds it
-// to the user's history, from which the charts and the trend come.
-//
-// gregor's brokers report that lag to users with CLUSTER_ACTION. Otherwise the console fetches one batch per lagging
-// partition, which counts for the user's quota. A list reads the offsets of all groups only to sort by lag, or to find
-// the groups of a topic.
+// Each page that reads a lag adds it to the user's history, from which the charts and the trend come. A list reads the
+// offsets of all groups only to sort by lag, or to find the groups of a topic.
 //
 // A reset sets exactly the offsets of its preview, and changes nothing if the group's offsets have moved since. A
 // redrive does not send the letters that arrive after its preview.

@@ -21,3 +21,14 @@ func LogDirs(r *web.Request, brokers []int32, topics []string) ([]logdir.Dir, er
 	}
 	return dirs, web.Explained(r, "logdir list", err)
 }
+
+// TopicSizes is like LogDirs for all brokers. gregor's brokers also tell a user who may describe only the topics.
+func TopicSizes(r *web.Request, topics []string) ([]logdir.Dir, error) {
+	limited, cancel := r.WithTimeout(DetailTimeout)
+	defer cancel()
+	dirs, err := logdir.DescribeSizes(limited.Context(), r.Client, topics)
+	if web.IsDenied(err) {
+		return dirs, nil
+	}
+	return dirs, web.Explained(r, "logdir list", err)
+}

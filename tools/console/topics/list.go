@@ -36,7 +36,7 @@ func listPage(r *web.Request) (web.View, error) {
 	var dirs []logdir.Dir
 	var dirsErr error
 	var asking sync.WaitGroup
-	asking.Go(func() { dirs, dirsErr = parts.LogDirs(r, nil, nil) })
+	asking.Go(func() { dirs, dirsErr = parts.TopicSizes(r, nil) })
 	found, list, err := topic.Read(r.Context(), r.Client, nil)
 	if asking.Wait(); found == nil {
 		return web.View{}, web.Explained(r, "topic list", err)

@@ -56,7 +56,7 @@ func describe(r *web.Request, commandName string) (details, error) {
 	var dirs []logdir.Dir
 	var dirsErr error
 	var asking sync.WaitGroup
-	asking.Go(func() { dirs, dirsErr = parts.LogDirs(r, nil, []string{nameOf(r)}) })
+	asking.Go(func() { dirs, dirsErr = parts.TopicSizes(r, []string{nameOf(r)}) })
 	list, err := topic.Describe(r.Context(), r.Client, nameOf(r))
 	if asking.Wait(); len(list) == 0 {
 		return details{}, web.Explained(r, commandName, err)

@@ -1,4 +1,4 @@
-package groups
+package lag
 
 import (
 	"context"
@@ -14,10 +14,9 @@ import (
 	"github.com/gregorbroker/gregor/protocol/logread"
 	"github.com/gregorbroker/gregor/tools/admin"
 	"github.com/gregorbroker/gregor/tools/admin/group"
-	"github.com/gregorbroker/gregor/tools/console/web"
 )
 
-// Limits of the fetches from one leader for one page. A broker returns no part of a batch, so a partition gets room
+// Limits of the fetches from one leader for one Measure. A broker returns no part of a batch, so a partition gets room
 // for a usual batch first, and for a large one if that returns nothing.
 const (
 	usualBatchBytes = 32 << 10
@@ -35,8 +34,8 @@ const (
 	cacheLifetime  = 5 * time.Minute
 )
 
-// timeCache has the fetched timestamps of a user, so that a group that does not advance causes no reads.
-type timeCache struct {
+// TimeCache has the fetched timestamps of a user, so that a group that does not advance causes no reads.
+type TimeCache struct {
 	mu    sync.Mutex
 	times map[timeKey]recordTime
 	began time.Time
@@ -53,14 +52,14 @@ func keyOf(topics admin.Topics, at group.Position) timeKey {
 	return timeKey{at, t.TopicID, t.Partitions[at.Partition].LeaderEpoch}
 }
 
-func (c *timeCache) get(key timeKey) (recordTime, bool) {
+func (c *TimeCache) get(key timeKey) (recordTime, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	t, ok := c.times[key]
 	return t, ok && time.Since(c.began) < cacheLifetime
 }
 
-func (c *timeCache) add(key timeKey, t recordTime) {
+func (c *TimeCache) add(key timeKey, t recordTime) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if len(c.times) >= maxCachedTimes || time.Since(c.began) >= cacheLifetime {
@@ -72,7 +71,7 @@ func (c *timeCache) add(key timeKey, t recordTime) {
 // timeSearch reads the headers of batches from one leader. It decodes no record.
 type timeSearch struct {
 	topics admin.Topics
-	cache  *timeCache
+	cache  *TimeCache
 	open   map[ids.TopicPartition]*openPositions
 	found  recordTimes
 }
@@ -85,11 +84,11 @@ type openPositions struct {
 }
 
 // fetchTimes returns an entry for each position. All positions have the same leader.
-func fetchTimes(ctx context.Context, r *web.Request, topics admin.Topics, leader int32, list []group.Position) recordTimes {
-	s := timeSearch{topics, web.Kept[timeCache](r.User), map[ids.TopicPartition]*openPositions{}, recordTimes{}}
+func fetchTimes(ctx context.Context, cl *kgo.Client, cache *TimeCache, topics admin.Topics, leader int32, list []group.Position) recordTimes {
+	s := timeSearch{topics, cache, map[ids.TopicPartition]*openPositions{}, recordTimes{}}
 	for _, at := range list {
 		switch cached, ok := s.cache.get(keyOf(topics, at)); {
-		case !mayRead(topics[at.Topic]):
+		case !topics.MayRead(at.Topic):
 			s.found[at] = recordTime{problem: mayNotRead}
 		case ok:
 			s.found[at] = cached
@@ -99,14 +98,14 @@ func fetchTimes(ctx context.Context, r *web.Request, topics admin.Topics, leader
 			s.open[at.TopicPartition].offsets = append(s.open[at.TopicPartition].offsets, at.Offset)
 		}
 	}
-	for tp, start := range topics.ListOffsets(ctx, r.Client, slices.Collect(maps.Keys(s.open)), admin.LogStart) {
+	for tp, start := range topics.ListOffsets(ctx, cl, slices.Collect(maps.Keys(s.open)), admin.LogStart) {
 		slices.Sort(s.open[tp].offsets)
 		if s.open[tp].from = ids.Offset(start.Offset); start.Err != nil {
 			s.finish(tp, recordTime{problem: notAnswered})
 		}
 	}
 	for n, bytes, began := 0, 0, time.Now(); len(s.open) > 0 && n < maxFetches && bytes < allFetchBytes && (n < minFetches || time.Since(began) < fetchTime); n++ {
-		bytes += s.fetch(ctx, r.Client.Broker(int(leader)))
+		bytes += s.fetch(ctx, cl.Broker(int(leader)))
 	}
 	for tp := range s.open {
 		s.finish(tp, recordTime{problem: notReached})
