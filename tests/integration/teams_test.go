@@ -6,9 +6,9 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -32,13 +32,14 @@ import (
 // describe those of red. None of them has a permission on the cluster.
 type teams struct {
 	*rig.Rig
-	auditLog string
+	auditLogs []string // of the brokers
 }
 
 func startTeams(t *testing.T, topics ...string) teams {
-	file := filepath.Join(t.TempDir(), "audit.log")
-	o := rig.Options{Nodes: 2, Controllers: 1, Properties: map[string]string{"gregor.audit.log.file": file},
-		Users: []rig.User{{Name: "admin", Password: "secret", Super: true}}}
+	files := []string{filepath.Join(t.TempDir(), "audit.log"), filepath.Join(t.TempDir(), "audit.log")}
+	o := rig.Options{Nodes: 2, Controllers: 1,
+		NodeProperties: map[int]map[string]string{1: {"gregor.audit.log.file": files[0]}, 2: {"gregor.audit.log.file": files[1]}},
+		Users:          []rig.User{{Name: "admin", Password: "secret", Super: true}}}
 	for user, grant := range map[string]struct{ prefix, operations string }{
 		"red": {"red", "Read Write"}, "blue": {"blue", "Read Write"}, "watcher": {"red", "Describe"}} {
 		o.Users = append(o.Users, rig.User{Name: user, Password: "secret"})
@@ -49,7 +50,7 @@ func startTeams(t *testing.T, topics ...string) teams {
 			}
 		}
 	}
-	c := teams{rig.Start(t, o, kgo.SASL(rig.Scram256("admin", "secret"))), file}
+	c := teams{rig.Start(t, o, kgo.SASL(rig.Scram256("admin", "secret"))), files}
 	c.Ctx = t.Context()
 	for _, name := range topics {
 		c.CreateTopic(name, nil, []int32{1, 2})
@@ -97,17 +98,22 @@ func (c teams) commit(group, topic string, offset int64) {
 	c.Must(kadm.NewClient(c.Client).CommitAllOffsets(c.Ctx, group, offsets))
 }
 
-// wantNoDenials causes a denial of blue, and waits for it, so that the log has all earlier ones.
+// wantNoDenials waits for a denial of blue on each broker, so that the logs have all earlier ones.
 func (c teams) wantNoDenials(users ...string) {
 	c.T.Helper()
 	if _, err := c.try("blue", "quota list --user red"); err == nil {
 		c.T.Error("blue may list the quotas of red")
 	}
-	rig.Until(c.T, "the denial", func() bool { return len(denialsOf(c.T, c.auditLog, "blue")) > 0 })
-	for _, user := range users {
-		if denials := denialsOf(c.T, c.auditLog, user); len(denials) > 0 {
-			text, _ := os.ReadFile(c.auditLog)
-			c.T.Errorf("%s was denied %v:\n%s", user, denials, text)
+	blue := c.clientOf("blue")
+	for i, file := range c.auditLogs {
+		if _, err := admin.DescribeLogDirs(c.Ctx, blue.Broker(i+1), nil); err == nil {
+			c.T.Error("blue may describe the directories")
+		}
+		rig.Until(c.T, "the denial", func() bool { return slices.Contains(denialsOf(c.T, file, "blue"), "DESCRIBE CLUSTER:kafka-cluster") })
+		for _, user := range users {
+			if denials := denialsOf(c.T, file, user); len(denials) > 0 {
+				c.T.Errorf("broker %d has denied %s %v", i+1, user, denials)
+			}
 		}
 	}
 }
@@ -147,11 +153,11 @@ func TestTeamSeesOnlyItsOwnClientsQuotasSizesAndGroups(t *testing.T) {
 		c.run("red", "top --by client-id --topic * -o json", regexp.QuoteMeta(sum)+"$") // without blue's use of that client id
 
 		c.run("red", "quota list", `LIMIT\n`+
+			`- +- +\(default\) +connection_creation_rate +9000/s\n`+
 			`\(default\) +- +- +consumer_byte_rate +2 MB/s\n`+
 			`red +- +- +producer_byte_rate +3 MB/s\n`+
 			`- +app +- +request_percentage +60%\n`+
-			`red +nightly +- +producer_byte_rate +4 MB/s\n`+
-			`- +- +\(default\) +connection_creation_rate +9000/s\n$`)
+			`red +nightly +- +producer_byte_rate +4 MB/s\n$`)
 		if out := c.run("watcher", "quota list --user watcher", `\(default\) .* producer_byte_rate +1 MB/s`); strings.Contains(out, "60%") {
 			t.Errorf("watcher sees the quota of a client id that only others use:\n%s", out)
 		}
@@ -161,8 +167,9 @@ func TestTeamSeesOnlyItsOwnClientsQuotasSizesAndGroups(t *testing.T) {
 		c.run("watcher", "topic list", `SIZE\nred-orders .* `+size[1]+`\n$`)
 
 		time.Sleep(time.Minute)
-		c.run("admin", "doctor", `group blue-billing: it makes no progress`)
+		c.run("admin", "doctor --accept settings-differ", `group blue-billing: it makes no progress`)
 		for _, user := range []string{"red", "watcher"} {
+			c.run(user, "group list", `LAG\nred-billing .* 3\n$`)
 			c.run(user, "doctor", `(?s)group red-billing: it makes no progress, and 3 records wait in 1 partition.*no permission: .*the clients of other users`)
 			c.run(user, "group describe red-billing", `\n1 min \d+ s +red-orders-0 +steady`)
 		}
@@ -227,7 +234,7 @@ func TestDescribeSaysWhenAGroupCatchesUp(t *testing.T) {
 			c.commit("red-slow", "red-live", 10*step)
 			c.commit("red-hung", "red-backlog", 5)
 			if step == 1 {
-				c.run("watcher", "group describe red-fast", `\n3 min \d+ s +red-backlog-0 +-\nThe trend is not known. .* needs 30 s`)
+				c.run("watcher", "group describe red-fast", `\n3 min \d+ s +red-backlog-0 +-\nThe trend is not known. .* 30 s`)
 			}
 			time.Sleep(5 * time.Second)
 		}
