@@ -15,7 +15,7 @@ var passOnDeletions = []string{"storage/deletion", "storage/vfs", "storage/objec
 // withoutReason counts the uses that look like a deletion and need no deletion.Reason.
 var withoutReason = map[string]int{
 	// No files.
-	"tools/console/web: d.Truncate": 1, "sharegroup: p.window.Truncate": 1, "storage/remote: c.idle.Remove": 2,
+	"tools/human: d.Truncate": 1, "sharegroup: p.window.Truncate": 1, "storage/remote: c.idle.Remove": 2,
 	"node/cluster: time.Now().Add(margin).Truncate": 1,
 	// A wrapper of the store.
 	"storage/remote: c.Store.Delete": 1,

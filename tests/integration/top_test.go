@@ -141,7 +141,7 @@ func TestTopShowsTheOthersWhileABrokerDoesNotAnswer(t *testing.T) {
 	})
 }
 
-func TestTopNeedsAPermissionAndShowsFailedLogins(t *testing.T) {
+func TestTopFollowsThePermissionsAndShowsFailedLogins(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
 		c := rig.Start(t, rig.Options{Topics: []rig.Topic{{Name: "salaries"}},
 			Users: []rig.User{{Name: "root", Password: "p", Super: true}, {Name: "watcher", Password: "p"}, {Name: "guest", Password: "p"}},
@@ -161,7 +161,7 @@ func TestTopNeedsAPermissionAndShowsFailedLogins(t *testing.T) {
 		c.Must(c.Client.ProduceSync(c.Ctx, &kgo.Record{Topic: "salaries"}).FirstErr())
 		awaitAs("root", `\nsalaries +root `, cli.TopCommand, "--by", "topic,user")
 		awaitAs("watcher", `SOFTWARE\n\* +root .*\n<nil>`, cli.TopCommand, "--by", "topic,user")
-		awaitAs("guest", `^[^\n]*CLUSTER_AUTHORIZATION_FAILED`, cli.TopCommand)
+		awaitAs("guest", `only the clients of your own user.*\n.*SOFTWARE\n<nil>`, cli.TopCommand, "--by", "topic,user")
 
 		startCareless(c, "billing", careless.WrongPassword(rig.Scram256("billing", "outdated")), 150*time.Millisecond)
 		time.Sleep(3 * usage.Period)

@@ -58,7 +58,7 @@ A name with a * is the sum of several small clients, or of topics that you may n
 Counting is always on, and a broker keeps about 1,000 clients and 1,000 topics. Replication, the
 controllers' ports and the schema registry are left out.
 Without DESCRIBE on the cluster, top shows only the rows of your own user, and without authentication
-only those of your address. These lack what a broker has summed with other users.
+only those of your address. They leave out what a broker has summed with other users.
 top names each broker that does not answer or is Apache Kafka,
 and a single output then exits with status 1.`,
 		Example: `  gregor top -b broker:9092
