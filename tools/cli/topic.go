@@ -25,7 +25,8 @@ needs DESCRIBE on it. If groups or clients may be missing, the last lines or the
 say why; that does not change the exit status.`
 
 const listHelp = `list shows each topic with the state of its partitions. SIZE is the sum of all replicas on
-the brokers' disks. It needs DESCRIBE on the cluster, and begins with >= if a broker is missing.
+the brokers' disks. It begins with >= if a broker is missing, or is Apache Kafka and denies
+DESCRIBE on the cluster.
 
 --unused lists the topics that no client has written or read for that time, that have no newer
 record, and that no group's members read. Reads of backups, mirrors and the console do not count;

@@ -35,8 +35,8 @@ func List(ctx context.Context, cl *kgo.Client) ([]Sized, error) {
 func ReadSizes(ctx context.Context, cl *kgo.Client, list []Topic, names []string) []Sized {
 	limited, cancel := context.WithTimeout(ctx, sizesTimeout)
 	defer cancel()
-	// The result shows which sizes are missing. A user who may describe only topics must still get the list.
-	dirs, _ := logdir.Describe(limited, cl, nil, names)
+	// The result shows which sizes are missing. Apache Kafka tells none without DESCRIBE on the cluster.
+	dirs, _ := logdir.DescribeSizes(limited, cl, names)
 	return WithSizes(list, dirs)
 }
 
