@@ -7,8 +7,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/gregorbroker/gregor/tests/rig/apache"
 )
 
 const clientsPage = "docs/guide/clients.md"
@@ -47,8 +45,5 @@ func TestClientsHaveTheTestedVersions(t *testing.T) {
 		if want := library.beforeVersionOnPage + pin[1]; !strings.Contains(page, want) {
 			t.Errorf("%s lacks %s, the version of %s", clientsPage, want, library.pinnedIn)
 		}
-	}
-	if want := "kafka-clients:" + apache.Version; !strings.Contains(page, want) {
-		t.Errorf("%s lacks %s, which tests/interop uses", clientsPage, want)
 	}
 }

@@ -134,7 +134,9 @@ func (r *reference) runRecipe(st step) {
 	}
 	st.hosts = strings.Fields(threeNodes.Replace(strings.Join(st.hosts, " ")))
 	st.text = kafkaScript.ReplaceAllString(st.text, "$0 --command-config "+r.profile())
-	st.text = strings.ReplaceAll(st.text, "gregor topic create", "gregor topic create"+tieredTopic)
+	if !strings.Contains(st.text, "cleanup.policy=compact") { // a compacted topic cannot be tiered
+		st.text = strings.ReplaceAll(st.text, "gregor topic create", "gregor topic create"+tieredTopic)
+	}
 	if r.curl != "" {
 		st.text = strings.NewReplacer("curl ", r.curl, "http://node", "https://node").Replace(st.text)
 	}

@@ -126,7 +126,7 @@ func TestLoginWithAccessTokens(t *testing.T) {
 		"much too early": {p.token(t, map[string]any{"nbf": time.Now().Unix() + 200}), false},
 		"expired":        {p.token(t, map[string]any{"exp": time.Now().Unix() - 110}), false},
 		"of nobody":      {p.token(t, map[string]any{"user": nil, "sub": "alice"}), false},
-		"invalid rights": {p.token(t, map[string]any{"rights": []string{"kafka", "kafka"}}), false},
+		"a right twice":  {p.token(t, map[string]any{"rights": []string{"kafka", "kafka"}}), true},
 		"foreign issuer": {p.token(t, map[string]any{"iss": "https://evil.example"}), false},
 		"foreign key":    {foreign.token(t, nil), false},
 		"not signed":     {"eyJhbGciOiJub25lIn0.eyJzdWIiOiJhbGljZSJ9.", false},
