@@ -68,6 +68,7 @@ func (s *services) serveCalls(d *api.Calls) {
 	api.Serve(d, extensions.GetOwnUsage, s.getOwnUsage)
 	api.Serve(d, extensions.ListLagging, s.listLagging)
 	api.Serve(d, extensions.GetLagHistory, s.getLagHistory)
+	api.Serve(d, extensions.GetTopicRoles, s.getTopicRoles)
 }
 
 // offer returns the part that all these answers share.

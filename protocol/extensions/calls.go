@@ -50,6 +50,12 @@ var (
 		Name: "last-uses", Carrier: kmsg.DescribeCluster,
 		Without: "commands say that the broker's clients are missing, and list none of its topics as unused",
 	})
+	// GetTopicRoles asks a broker for what the cluster needs some topics. The answer has only the topics that the client
+	// may describe.
+	GetTopicRoles = declare(inTags(askTopicRolesTag, topicRolesTag), Declaration{
+		Name: "topic-roles", Carrier: kmsg.DescribeCluster,
+		Without: "commands list none of the broker's topics as unused",
+	})
 	// GetLagHistory asks the coordinator of a group for its lags of the last 90 s. The answer is empty unless the client
 	// may describe the group, and has only the topics that it may describe.
 	GetLagHistory = declare(inTags(askLagHistoryTag, lagHistoryTag), Declaration{

@@ -20,9 +20,9 @@ const describeHelp = `describe shows a topic with its partitions, the groups tha
 that has written or read it. A consumer that waits for records counts as a reader.
 
 A broker remembers up to 64 clients of a topic, and fewer if it has more than 780 topics. The others
-are summed as "other". SIZE and the names of other users need DESCRIBE on the cluster, and a group
-needs DESCRIBE on it. If groups or clients may be missing, the last lines or the JSON field unknown
-say why; that does not change the exit status.`
+are summed as "other". The names of other users need DESCRIBE on the cluster, a group needs DESCRIBE
+on it, and the configuration DESCRIBE_CONFIGS on the topic. If groups or clients may be missing, the
+last lines or the JSON field unknown say why; that does not change the exit status.`
 
 const listHelp = `list shows each topic with the state of its partitions. SIZE is the sum of all replicas on
 the brokers' disks. It begins with >= if a broker is missing, or is Apache Kafka and denies
@@ -32,7 +32,11 @@ DESCRIBE on the cluster.
 record, and that no group's members read. Reads of backups, mirrors and the console do not count;
 those of consume and topic copy do. Neither does the time count in which a broker was stopped.
 
-It leaves out internal topics, and says which topics it cannot judge: those that are younger, and
+It leaves out what is needed even without clients: internal topics, _schemas, the audit log, the
+dead-letter topics of queues, closed copies, and the changelogs of streams applications whose group
+exists. A group counts only if you may describe it, but the reads of all users count.
+
+It says which topics it cannot judge: those that are younger, and
 those with a replica on a broker that has crashed, lost its disk, been removed, or run Apache Kafka
 or an earlier release in that time. It exits with 1 if a broker does not report its clients.`
 

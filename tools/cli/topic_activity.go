@@ -29,6 +29,9 @@ func printActivity(t io.Writer, a *activity.Activity) {
 			ago(a, c.LastWrite), ago(a, c.LastRead))
 	}
 	fmt.Fprintln(t)
+	for _, line := range a.Roles {
+		fmt.Fprintln(t, line)
+	}
 	if observed := activity.Rounded(time.Duration(a.ObservedSeconds) * time.Second); a.Incomplete() == nil && len(a.Clients) == 0 {
 		fmt.Fprintf(t, "No client has used the topic in the %s that the brokers have observed.\n", observed)
 	} else if a.Incomplete() == nil {
@@ -37,6 +40,7 @@ func printActivity(t io.Writer, a *activity.Activity) {
 	if a.HiddenClients > 0 {
 		fmt.Fprintf(t, "\"other\" includes at least %s of other users, whose names need DESCRIBE on the cluster.\n",
 			human.Count(a.HiddenClients, "client", "clients"))
+		fmt.Fprintln(t, activity.HiddenGroups)
 	}
 	for _, line := range a.Unknown {
 		fmt.Fprintln(t, human.Text(line))

@@ -21,6 +21,8 @@ const timeout = 5 * time.Second
 type Activity struct {
 	Groups  []Group  `json:"groups"`
 	Clients []Client `json:"clients"` // the latest first
+	// Roles has a sentence for each reason why the topic is needed even without clients.
+	Roles []string `json:"roles,omitempty"`
 	// HiddenClients is a lower bound for the clients whose names the user may not see. They are part of "other".
 	HiddenClients int `json:"hiddenClients,omitempty"`
 	// ObservedSeconds is the time before now in which Clients lacks no use.
@@ -47,17 +49,19 @@ func Read(ctx context.Context, cl *kgo.Client, topics []topic.Topic) []Activity 
 		return nil
 	}
 	var groups map[string][]Group
+	var streams applications
 	var groupsErr error
 	var asking sync.WaitGroup
 	asking.Go(func() {
 		limited, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
-		groups, groupsErr = Groups(limited, cl, topics)
+		groups, streams, groupsErr = readGroups(limited, cl, topics)
 	})
 	out := ReadClients(ctx, cl, topics)
 	asking.Wait()
 	for i := range out {
 		out[i].Groups = append(out[i].Groups, groups[topics[i].Topic]...)
+		out[i].Roles = append(out[i].Roles, streams.rolesOf(topics[i].Topic)...)
 		if groupsErr != nil {
 			out[i].Unknown = append(out[i].Unknown, fmt.Sprintf("Groups may be missing: %s.", firstLine(groupsErr)))
 		}

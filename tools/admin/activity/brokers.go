@@ -34,8 +34,9 @@ var (
 type answer struct {
 	broker ids.NodeID
 	extensions.LastUses
-	byID map[ids.TopicID]*extensions.TopicUses
-	err  error
+	byID  map[ids.TopicID]*extensions.TopicUses
+	roles map[ids.TopicID][]extensions.TopicRole
+	err   error
 }
 
 // answers has an entry for each broker that is not fenced, sorted by id.
@@ -51,6 +52,7 @@ func askBrokers(ctx context.Context, cl *kgo.Client, wanted []ids.TopicID) answe
 		a := &all[i]
 		a.broker = ids.NodeID(cluster.Brokers[i].NodeID)
 		a.byID = map[ids.TopicID]*extensions.TopicUses{}
+		a.roles = map[ids.TopicID][]extensions.TopicRole{}
 		for part := range slices.Chunk(wanted, topicsPerCall) {
 			if a.err = a.ask(ctx, cl, part); a.err != nil {
 				return
@@ -65,6 +67,10 @@ func (a *answer) ask(ctx context.Context, cl *kgo.Client, wanted []ids.TopicID) 
 	defer cancel()
 	broker := cl.Broker(int(a.broker))
 	uses, answered, err := extensions.GetLastUses.Send(ctx, broker.Request, wanted)
+	var roles []extensions.TopicRole
+	if answered && err == nil {
+		roles, answered, err = extensions.GetTopicRoles.Send(ctx, broker.Request, wanted)
+	}
 	switch {
 	case err != nil && !admin.LacksRequest(ctx, broker, extensions.GetLastUses.Carrier):
 		return errSilent
@@ -72,6 +78,9 @@ func (a *answer) ask(ctx context.Context, cl *kgo.Client, wanted []ids.TopicID) 
 		return errNotRecorded
 	}
 	a.LastUses = uses
+	for _, role := range roles {
+		a.roles[role.ID] = append(a.roles[role.ID], role)
+	}
 	for i := range uses.Topics {
 		a.byID[uses.Topics[i].ID] = &uses.Topics[i]
 	}
@@ -90,8 +99,10 @@ func (all answers) merge(id ids.TopicID, t topic.Topic) Activity {
 	out := Activity{Groups: []Group{}, Clients: []Client{}, quiet: forever, coverage: all.coverageOf(id, t)}
 	type name struct{ user, clientID string }
 	var merged []extensions.ClientUse
+	var roles []extensions.TopicRole
 	places := map[name]int{}
 	for _, a := range all {
+		roles = append(roles, a.roles[id]...)
 		if at := time.UnixMilli(a.Time); a.Time != 0 && at.After(out.now) {
 			out.now = at
 		}
@@ -118,6 +129,7 @@ func (all answers) merge(id ids.TopicID, t topic.Topic) Activity {
 	for _, use := range merged {
 		out.Clients = append(out.Clients, Client{use.User, use.ClientID, timeOf(use.Written), timeOf(use.Read)})
 	}
+	out.Roles = describeRoles(roles)
 	out.ObservedSeconds = int64(out.coverage.observed / time.Second)
 	if reason := out.coverage.reason; reason != reasonYoung && out.coverage.observed < lately {
 		out.Unknown = append(out.Unknown, fmt.Sprintf("Clients may be missing: %s.", reason))

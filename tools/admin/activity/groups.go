@@ -28,6 +28,11 @@ type groupsByTopic map[string][]Group
 // Groups returns the groups that the user may describe, by topic. It may return further topics, and returns the groups
 // that it has found together with an error.
 func Groups(ctx context.Context, cl *kgo.Client, topics []topic.Topic) (map[string][]Group, error) {
+	groups, _, err := readGroups(ctx, cl, topics)
+	return groups, err
+}
+
+func readGroups(ctx context.Context, cl *kgo.Client, topics []topic.Topic) (groupsByTopic, applications, error) {
 	listed, err := group.List(ctx, cl)
 	var queues, others []group.Listed
 	for _, g := range listed {
@@ -46,7 +51,7 @@ func Groups(ctx context.Context, cl *kgo.Client, topics []topic.Topic) (map[stri
 	for _, list := range out {
 		slices.SortFunc(list, func(a, b Group) int { return cmp.Compare(a.Group, b.Group) })
 	}
-	return out, err
+	return out, applicationsAmong(listed), err
 }
 
 func (out groupsByTopic) addCommitting(ctx context.Context, cl *kgo.Client, list []group.Listed, only string) error {
@@ -80,15 +85,19 @@ func (out groupsByTopic) addQueues(ctx context.Context, cl *kgo.Client, list []g
 	described, offsets := share.AskGroups(ctx, cl, names), share.AskOffsets(ctx, cl, names...)
 	for _, g := range list {
 		lags, members := lagByTopic{}, map[string]int{}
+		var unstarted []string
 		for tp, p := range offsets[g.Group].ByPartition() {
 			switch {
 			case p.ErrorCode != 0:
 				lags.add(tp.Topic, -1)
 			case p.StartOffset < 0: // no member has read the partition yet
-				lags.add(tp.Topic, 0)
+				unstarted = append(unstarted, tp.Topic)
 			default:
 				lags.add(tp.Topic, p.Lag)
 			}
+		}
+		for _, name := range unstarted {
+			lags.mention(name)
 		}
 		d := described[g.Group]
 		if d.Err == nil {
@@ -108,9 +117,7 @@ func (out groupsByTopic) addQueues(ctx context.Context, cl *kgo.Client, list []g
 
 func (out groupsByTopic) add(g group.Listed, lags lagByTopic, members map[string]int) {
 	for name := range members {
-		if _, exists := lags[name]; !exists {
-			lags[name] = -1
-		}
+		lags.mention(name)
 	}
 	for name, lag := range lags {
 		out[name] = append(out[name], Group{g.Group, g.Type, members[name], lag})
@@ -126,6 +133,13 @@ func (l lagByTopic) add(name string, lag int64) {
 		return
 	}
 	l[name] += lag
+}
+
+// mention adds a topic with an unknown lag, unless one of its partitions has been added.
+func (l lagByTopic) mention(name string) {
+	if _, exists := l[name]; !exists {
+		l[name] = -1
+	}
 }
 
 // Active returns the names of the groups whose members read the topic.

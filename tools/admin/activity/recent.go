@@ -18,6 +18,9 @@ const (
 	namedClients = 5
 )
 
+// HiddenGroups is the note for a topic that has clients of other users.
+const HiddenGroups = "Groups that you may not describe are left out."
+
 // Name returns the user and the client id as one phrase.
 func (c Client) Name() string {
 	if c.User == usage.Other && c.ClientID == usage.Other {
@@ -46,6 +49,7 @@ func (a *Activity) Recent(period time.Duration) (list []Client) {
 
 // BeforeDeletion returns sentences that name who would miss the topic, and what is not known about that.
 func (a *Activity) BeforeDeletion() (lines []string) {
+	lines = append(lines, a.Roles...)
 	recent, hasWriter := a.Recent(lately), false
 	for i, c := range recent {
 		var uses []string
@@ -68,6 +72,9 @@ func (a *Activity) BeforeDeletion() (lines []string) {
 	}
 	if len(groups) > 0 {
 		lines = append(lines, "Its groups are "+human.Some(groups)+".")
+	}
+	if a.HiddenClients > 0 {
+		lines = append(lines, HiddenGroups)
 	}
 	if hasWriter {
 		lines = append(lines, "Stop its producers first, or one may create it again with the default settings.")

@@ -29,8 +29,9 @@ type Unjudged struct {
 	Observed time.Duration
 }
 
-// ListUnused returns the topics that nobody has written or read for a period, without internal ones. The error means
-// that a broker or a group has not answered; the topics that it concerns are among the unjudged ones.
+// ListUnused returns the topics that nobody has written or read for a period, without internal ones and those
+// with a role. The error means that a broker or a group has not answered; the topics that it concerns are among the
+// unjudged ones.
 func ListUnused(ctx context.Context, cl *kgo.Client, period time.Duration) ([]Unused, []Unjudged, error) {
 	all, err := topic.List(ctx, cl)
 	all = slices.DeleteFunc(all, func(t topic.Sized) bool { return t.Internal || admin.IsInternalTopic(t.Topic.Topic) })
@@ -43,7 +44,7 @@ func ListUnused(ctx context.Context, cl *kgo.Client, period time.Duration) ([]Un
 	}
 	s := search{period: period, err: err}
 	for i, a := range ReadClients(ctx, cl, topics) {
-		if a.quiet >= period {
+		if a.quiet >= period && len(a.Roles) == 0 {
 			s.left = append(s.left, Unused{all[i], a})
 		}
 	}
@@ -94,7 +95,7 @@ func (s *search) dropUnobserved() {
 	})
 }
 
-// dropActiveGroups finds the consumers that are paused, and so fetch nothing.
+// dropActiveGroups finds the consumers that are paused, and so fetch nothing, and the changelogs of applications.
 func (s *search) dropActiveGroups(ctx context.Context, cl *kgo.Client) {
 	if len(s.left) == 0 {
 		return
@@ -103,10 +104,10 @@ func (s *search) dropActiveGroups(ctx context.Context, cl *kgo.Client) {
 	for _, u := range s.left {
 		topics = append(topics, u.Topic)
 	}
-	groups, err := Groups(ctx, cl, topics)
+	groups, streams, err := readGroups(ctx, cl, topics)
 	s.drop(func(u *Unused) bool {
 		u.Groups = append(u.Groups, groups[u.Topic.Topic]...)
-		if len(Active(u.Groups)) > 0 {
+		if len(Active(u.Groups)) > 0 || len(streams.rolesOf(u.Topic.Topic)) > 0 {
 			return true
 		}
 		isOnlyDoubt := err != nil && u.coverage.observed >= s.period

@@ -1,0 +1,58 @@
+package node
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/broker/api"
+	"github.com/gregorbroker/gregor/controller/authz"
+	"github.com/gregorbroker/gregor/controller/image"
+	"github.com/gregorbroker/gregor/protocol/configs/prop"
+	"github.com/gregorbroker/gregor/protocol/extensions"
+	"github.com/gregorbroker/gregor/protocol/ids"
+)
+
+func (s *services) getTopicRoles(in api.Incoming[[]ids.TopicID, []extensions.TopicRole]) {
+	client := new(api.ClientOf(in.Call))
+	go func() { in.Answer(s.topicRoles(client, in.Asked)) }()
+}
+
+// topicRoles needs only DESCRIBE on a topic. A client that read the settings itself would miss the roles in those
+// that it may not read, and would call the topic unused.
+func (s *services) topicRoles(client *authz.Client, wanted []ids.TopicID) []extensions.TopicRole {
+	mayDescribe := func(kind kmsg.ACLResourceType, name string) bool {
+		return s.authorizer == nil || s.authorizer.Rules().Allows(client, kmsg.ACLOperationDescribe, kind, name)
+	}
+	img := s.broker.Image()
+	visible := map[string]ids.TopicID{}
+	for _, id := range wanted {
+		if t := img.Topics.ByID(id); t != nil && mayDescribe(kmsg.ACLResourceTypeTopic, t.Name) {
+			visible[t.Name] = id
+		}
+	}
+	roles := []extensions.TopicRole{}
+	add := func(topic, kind, group string) {
+		if id, isVisible := visible[topic]; isVisible {
+			roles = append(roles, extensions.TopicRole{ID: id, Kind: kind, Group: group})
+		}
+	}
+	add(ids.SchemasTopic, extensions.RoleSchemas, "")
+	add(s.cfg.Values.String(prop.GregorAuditLogTopic), extensions.RoleAuditLog, "")
+	for name := range visible {
+		if img.Configs.Topic(name)[prop.GregorMirrorSource.Name()] != "" {
+			add(name, extensions.RoleClosedCopy, "")
+		}
+	}
+	hasHiddenQueue := map[string]bool{} // one entry stands for all, so that the client does not learn their number
+	img.Configs.EachOf(image.GroupResource, func(group string, own map[string]string) {
+		topic := own[prop.ErrorsDeadletterqueueTopicName.Name()]
+		switch _, isVisible := visible[topic]; {
+		case !isVisible:
+		case mayDescribe(kmsg.ACLResourceTypeGroup, group):
+			add(topic, extensions.RoleDeadLetters, group)
+		case !hasHiddenQueue[topic]:
+			hasHiddenQueue[topic] = true
+			add(topic, extensions.RoleDeadLetters, "")
+		}
+	})
+	return roles
+}

@@ -1,0 +1,24 @@
+package extensions
+
+import "github.com/gregorbroker/gregor/protocol/ids"
+
+var (
+	askTopicRolesTag = Tag[[]ids.TopicID]{number: 1_000_301}
+	topicRolesTag    = Tag[[]TopicRole]{number: askTopicRolesTag.number}
+)
+
+// The kinds of TopicRole.
+const (
+	RoleSchemas     = "schemas"
+	RoleAuditLog    = "audit-log"
+	RoleDeadLetters = "dead-letters"
+	RoleClosedCopy  = "closed-copy"
+)
+
+// TopicRole is a reason why the cluster needs a topic, even while no client writes or reads it.
+type TopicRole struct {
+	ID   ids.TopicID `json:"id"`
+	Kind string      `json:"kind"`
+	// Group is the queue of RoleDeadLetters. It is empty if the client may not describe that group.
+	Group string `json:"group,omitempty"`
+}
