@@ -19,7 +19,8 @@ type Meter struct {
 	periodEnd  time.Time
 	row        Row
 	hasID      bool
-	isOfBroker bool // the periods leave the connection out, but its bytes count in the totals
+	family     string // of the client id; empty until it is needed
+	isOfBroker bool   // the periods leave the connection out, but its bytes count in the totals
 	rack       Rack
 	replicated int64 // bytes that the totals lack so far
 	topics     map[string]*transfer
@@ -72,6 +73,7 @@ func (m *Meter) SetClientID(id string) {
 		m.flush()
 	}
 	m.row.ClientID, m.hasID = Shorten(id), true
+	m.family = ""
 }
 
 // SetSoftware names the client's library and its version.

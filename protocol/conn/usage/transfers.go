@@ -121,7 +121,7 @@ func (m *Meter) keepTransferLocked(t *transfer) {
 		return
 	}
 	t.unkept = unkept{}
-	m.table.uses.add(TopicUse{t.topic, m.row.User, m.row.ClientID, u.written, u.read})
+	m.keepUseLocked(TopicUse{t.topic, m.row.User, m.row.ClientID, u.written, u.read})
 	if u.in+u.out > 0 {
 		m.table.users.add(validName(m.row.User), t.topic, u.in, u.out)
 		m.table.racks.add(m.rack, RackBytes{Produced: u.in, Consumed: u.out})

@@ -1,6 +1,7 @@
 package usage
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -24,6 +25,26 @@ func TestUsesAreTakenOnce(t *testing.T) {
 	idle.Close(second)
 	if again := table.TakeUses(nil); len(again) > 0 {
 		t.Errorf("got %v again", again)
+	}
+}
+
+func TestManyPodsLeaveAShortJobItsName(t *testing.T) {
+	now := time.Now()
+	table := NewTable(now)
+	m := open(table, now, Key{User: "shop", ClientID: "pod-0"})
+	for pod := range 2000 {
+		m.SetClientID(fmt.Sprint("pod-", pod))
+		for topic := range 10 {
+			m.Transferred(now, word(topic), 0, 0)
+		}
+	}
+	m.SetClientID("report")
+	m.Transferred(now, word(0), 0, 0)
+	got := table.TakeUses([]*Meter{m})
+	for _, id := range []string{"pod-0", "pod-*", "report"} {
+		if !slices.Contains(got, TopicUse{Topic: word(0), User: "shop", ClientID: id, Read: now}) {
+			t.Errorf("%s is missing among %d uses", id, len(got))
+		}
 	}
 }
 
