@@ -2,7 +2,6 @@ package broker
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -62,17 +61,11 @@ func (s *lagSampler) stop() {
 	s.running.Wait()
 }
 
-// commits are the offsets of a group in a topic, by partition. A partition without an offset has -1.
-type commits struct {
-	group, topic string
-	offsets      []ids.Offset
-}
-
 func (s *lagSampler) sample() lagRound {
 	round := lagRound{ms: monotonicMs(), groups: map[string][]topicLag{}}
 	img, now := s.image(), s.nowMs()
 	var queues []string
-	var all []commits
+	var all commitTable
 	s.groups.EachGroup(func(g groupcoord.GroupInfo) {
 		if g.Members == 0 && now-g.LastCommit > runningMs {
 			return
@@ -81,11 +74,10 @@ func (s *lagSampler) sample() lagRound {
 		if g.Type == "share" {
 			queues = append(queues, g.Group)
 		}
-		all = appendCommits(all, g, img)
+		all.add(g, img)
 	})
-	if len(all) > 0 {
-		s.addGroups(round, all)
-	}
+	read, uncommitted := all.partitions()
+	all.addLags(round, s.ask(s.groups.LogStarts, uncommitted), s.ask(s.groups.HighWatermarks, read))
 	// A leader that hangs must not delay the next round for long.
 	ctx, cancel := context.WithTimeout(s.ctx, lagInterval/2)
 	defer cancel()
@@ -97,66 +89,10 @@ func (s *lagSampler) sample() lagRound {
 	return round
 }
 
-// appendCommits relies on the offsets of a topic being next to each other. It leaves out deleted topics.
-func appendCommits(all []commits, g groupcoord.GroupInfo, img *image.Image) []commits {
-	var offsets []ids.Offset
-	for i, o := range g.Offsets {
-		if i == 0 || o.Topic != g.Offsets[i-1].Topic {
-			offsets = nil
-			if t := img.Topics.ByName(o.Topic); t != nil {
-				offsets = slices.Repeat([]ids.Offset{-1}, len(t.Partitions))
-				all = append(all, commits{g.Group, o.Topic, offsets})
-			}
-		}
-		if o.Partition >= 0 && int(o.Partition) < len(offsets) {
-			offsets[o.Partition] = o.Offset
-		}
-	}
-	return all
-}
-
-func (s *lagSampler) addGroups(round lagRound, all []commits) {
-	read, uncommitted := map[ids.TopicPartition]bool{}, map[ids.TopicPartition]bool{}
-	for _, c := range all {
-		for i, offset := range c.offsets {
-			tp := ids.TopicPartition{Topic: c.topic, Partition: int32(i)}
-			read[tp] = true
-			if offset < 0 {
-				uncommitted[tp] = true
-			}
-		}
-	}
-	ends, starts := s.ask(s.groups.HighWatermarks, read), s.ask(s.groups.LogStarts, uncommitted)
-	for _, c := range all {
-		if records, isKnown := c.lag(starts, ends); isKnown {
-			round.groups[c.group] = append(round.groups[c.group], topicLag{c.topic, records})
-		}
-	}
-}
-
-type offsetsByPartition = map[ids.TopicPartition]ids.Offset
-
-func (s *lagSampler) ask(list func(context.Context, []ids.TopicPartition) offsetsByPartition, set map[ids.TopicPartition]bool) offsetsByPartition {
+func (s *lagSampler) ask(list func(context.Context, []ids.TopicPartition) offsetsByPartition, wanted []ids.TopicPartition) offsetsByPartition {
 	ctx, cancel := context.WithTimeout(s.ctx, endsTimeout)
 	defer cancel()
-	return list(ctx, slices.Collect(maps.Keys(set)))
-}
-
-// lag counts a partition without an offset from its start, as gregor group describe does.
-func (c commits) lag(starts, ends offsetsByPartition) (records int64, isKnown bool) {
-	for i, offset := range c.offsets {
-		tp := ids.TopicPartition{Topic: c.topic, Partition: int32(i)}
-		end, hasEnd := ends[tp]
-		hasOffset := offset >= 0
-		if !hasOffset {
-			offset, hasOffset = starts[tp]
-		}
-		if !hasEnd || !hasOffset {
-			return 0, false
-		}
-		records += int64(max(end-offset, 0))
-	}
-	return records, true
+	return list(ctx, wanted)
 }
 
 func (s *lagSampler) addQueues(ctx context.Context, round lagRound, names []string) {
