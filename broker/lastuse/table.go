@@ -35,11 +35,11 @@ type state struct {
 
 // topic is a topic of which this broker has or had a replica. Fields that end in At are readings of state.ClockMs.
 type topic struct {
-	ID      ids.TopicID            `json:"id"`
-	KnownAt int64                  `json:"knownAt"`
-	UsedAt  int64                  `json:"usedAt"` // or never
-	Hosts   []host                 `json:"hosts"`
-	Clients []extensions.ClientUse `json:"clients,omitempty"`
+	ID      ids.TopicID `json:"id"`
+	KnownAt int64       `json:"knownAt"`
+	UsedAt  int64       `json:"usedAt"` // or never
+	Hosts   []host      `json:"hosts"`
+	Clients clients     `json:"clients,omitempty"`
 }
 
 type host struct {
@@ -54,7 +54,7 @@ const never = extensions.Never
 type Run struct {
 	Broker ids.NodeID
 	Epoch  int64
-	// PreviousEpoch is the epoch that the log directories had at their last clean shutdown, or -1.
+	// PreviousEpoch is the epoch of the previous run if the log directories have its clean shutdown, and else -1.
 	PreviousEpoch int64
 }
 
@@ -67,7 +67,9 @@ func Start(run Run, saved *Snapshot, img *image.Image) *Table {
 	if saved != nil {
 		t.state = saved.state
 		for i := range saved.Topics {
-			t.topics[saved.Topics[i].ID] = &saved.Topics[i]
+			known := &saved.Topics[i]
+			known.Clients = known.Clients.recounted()
+			t.topics[known.ID] = known
 		}
 	}
 	if saved == nil || run.PreviousEpoch < 0 || saved.FinalEpoch != run.PreviousEpoch {
@@ -149,7 +151,7 @@ func (t *Table) Record(id ids.TopicID, use extensions.ClientUse, ageMs int64) {
 	if use.Written != 0 || !extensions.ReadsAnyTopic(use.ClientID) {
 		known.UsedAt = max(known.UsedAt, t.ClockMs-ageMs, 0)
 	}
-	known.Clients = addClient(known.Clients, use, clientsPerTopic(len(t.topics)))
+	known.Clients.add(use, clientsPerTopic(len(t.topics)))
 	t.changed = true
 }
 
@@ -168,7 +170,7 @@ func (t *Table) Report(wanted []ids.TopicID) extensions.LastUses {
 		if known == nil {
 			continue
 		}
-		uses := extensions.TopicUses{ID: id, KnownMs: t.ageOf(known.KnownAt), QuietMs: t.ageOf(known.UsedAt), Clients: slices.Clone(known.Clients)}
+		uses := extensions.TopicUses{ID: id, KnownMs: t.ageOf(known.KnownAt), QuietMs: t.ageOf(known.UsedAt), Clients: known.Clients.uses()}
 		for _, h := range known.Hosts {
 			uses.Hosts = append(uses.Hosts, extensions.TopicHost{Broker: h.Broker, From: h.From, LeftMs: t.ageOf(h.LeftAt)})
 		}

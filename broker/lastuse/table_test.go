@@ -120,6 +120,10 @@ func TestInventedClientIDsReplaceOnlyEachOther(t *testing.T) {
 		w.Record(orders, use, 0)
 	}
 	for i := range int64(200) {
+		if i == 100 {
+			saved, _ := Decode(w.Snapshot().Encode())
+			w.Table = Start(Run{Broker: 1}, saved, w.img)
+		}
 		w.Record(orders, extensions.ClientUse{User: "shop", ClientID: fmt.Sprint("producer-", i), Written: 1000 + i}, 0)
 	}
 	got := w.orders()
@@ -132,6 +136,13 @@ func TestInventedClientIDsReplaceOnlyEachOther(t *testing.T) {
 	HideOthers(&got, "audit")
 	if want := []extensions.ClientUse{{User: "other", ClientID: "other", Written: 1199, Read: 1}, monthly[1]}; !slices.Equal(got.Clients, want) || got.Hidden != 62 {
 		t.Errorf("the user audit sees %+v", got)
+	}
+}
+
+func TestAShortenedNameShowsNoClient(t *testing.T) {
+	got := extensions.TopicUses{Clients: []extensions.ClientUse{{User: "CN=long*", ClientID: "of-another-user", Read: 1}}}
+	if HideOthers(&got, "CN=long*"); !isOther(got.Clients[0]) {
+		t.Errorf("the user sees %+v", got)
 	}
 }
 
