@@ -61,6 +61,9 @@ func askedSession(v *configs.Values) time.Duration {
 // epoch returns the epoch of the broker's registration, or -1.
 func (b *Broker) epoch() int64 { return b.lifecycle.Epoch() }
 
+// PreviousEpoch is that of lifecycle.Manager. It is valid after Join.
+func (b *Broker) PreviousEpoch() int64 { return b.lifecycle.PreviousEpoch() }
+
 // Join registers the broker, and returns when it may serve clients. When the broker has the current metadata, Join calls
 // caughtUp, which may return other endpoints to register. If ctx ends first, the error is its cause.
 func (b *Broker) Join(ctx context.Context, caughtUp func() []image.Endpoint) error {

@@ -107,6 +107,8 @@ type Manager struct {
 	epoch atomic.Int64 // -1 before the registration
 	state atomic.Int32
 
+	hasOutdatedDisks atomic.Bool // see extensions.OutdatedDisksTag
+
 	mu      sync.Mutex
 	mail    mailbox
 	reached bool // see Reached
@@ -165,6 +167,15 @@ func (m *Manager) Start() { m.o.Tasks.Go(m.run) }
 
 // Epoch returns the broker epoch of this process' registration, -1 before it has one.
 func (m *Manager) Epoch() int64 { return m.epoch.Load() }
+
+// PreviousEpoch returns the epoch of the broker's previous run, if the log directories have its clean shutdown, and
+// else -1. It is valid after the registration.
+func (m *Manager) PreviousEpoch() int64 {
+	if m.hasOutdatedDisks.Load() {
+		return -1
+	}
+	return m.o.PreviousEpoch
+}
 
 // State returns the broker's state.
 func (m *Manager) State() State { return State(m.state.Load()) }

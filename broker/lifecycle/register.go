@@ -9,6 +9,7 @@ import (
 
 	"github.com/gregorbroker/gregor/internal/backoff"
 	"github.com/gregorbroker/gregor/protocol/conn/failure"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -92,6 +93,9 @@ func (m *Manager) tryRegister(ctx context.Context) (int64, error) {
 	}
 	if r.ErrorCode == kerr.UnsupportedVersion.Code { // the response has no message
 		return 0, fmt.Errorf("this broker is missing a feature of the cluster: give it the version and the gregor.acl.groups.claim of the other nodes: %w", kerr.UnsupportedVersion)
+	}
+	if extensions.OutdatedDisksTag.In(&r.UnknownTags) {
+		m.hasOutdatedDisks.Store(true)
 	}
 	return r.BrokerEpoch, kerr.ErrorForCode(r.ErrorCode)
 }

@@ -27,12 +27,16 @@ func RegisterBroker(e *Env, req *kmsg.BrokerRegistrationRequest) (Decision, erro
 		}
 	}
 	d := Decision{Atomic: true}
+	resp := req.ResponseKind().(*kmsg.BrokerRegistrationResponse)
 	again := existing != nil && existing.Incarnation == ids.UUID(req.IncarnationID)
 	if again {
 		rec.BrokerEpoch, rec.Fenced, rec.InControlledShutdown = existing.Epoch, existing.Fenced, existing.InControlledShutdown
 	} else {
 		rec.BrokerEpoch, rec.Fenced = int64(e.NextOffset), true
 		clean := req.Version >= 3 && existing != nil && req.PreviousBrokerEpoch == existing.Epoch
+		if !clean && req.Version >= 3 && req.PreviousBrokerEpoch >= 0 {
+			extensions.OutdatedDisksTag.Set(&resp.UnknownTags)
+		}
 		e.removeFromISRs(&d, rec.BrokerID, clean)
 		d.Orderly, d.Warning = clean, ignoredSettingsWarning(e.Image.Configs, req)
 		// If the broker led very many partitions, the records do not fit into one batch. Then the decision
@@ -41,7 +45,6 @@ func RegisterBroker(e *Env, req *kmsg.BrokerRegistrationRequest) (Decision, erro
 	}
 	d.add(rec, e.mv().RegisterBrokerVersion())
 	d.Session = &SessionUpdate{Broker: rec.BrokerID, Epoch: rec.BrokerEpoch, Registered: true, NewIncarnation: !again, Fenced: rec.Fenced}
-	resp := req.ResponseKind().(*kmsg.BrokerRegistrationResponse)
 	resp.BrokerEpoch = rec.BrokerEpoch
 	d.Reply = resp
 	return d, nil

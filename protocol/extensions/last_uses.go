@@ -7,6 +7,10 @@ var (
 	lastUsesTag    = Tag[LastUses]{number: askLastUsesTag.number}
 )
 
+// OutdatedDisksTag in the response to BrokerRegistration says that the broker's clean shutdown was not that of its
+// latest run, as after a restore of its disks from a snapshot.
+const OutdatedDisksTag Flag = 1_000_320
+
 // Never is the age of something that has not happened.
 const Never = -1
 

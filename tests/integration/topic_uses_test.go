@@ -4,6 +4,8 @@ package integration
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -122,6 +124,29 @@ func TestUnusedWaitsForTheRecordsOfLostDisksAndBrokers(t *testing.T) {
 		s.wantUnused("30s", "", 0, `Cannot judge 1 topic \(moved\): broker 3 is down or was removed.*\(wiped\): broker 2 has no record`)
 		time.Sleep(31 * time.Second)
 		s.wantUnused("30s", "moved wiped", 0, nothingElse)
+	})
+}
+
+func TestUnusedDistrustsADiskFromASnapshot(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		dir, snapshot := t.TempDir(), t.TempDir()
+		s := startUses(t, rig.Options{Nodes: 2, Controllers: 1, Dir: dir})
+		s.CreateTopic("t", nil, []int32{2})
+		folders, _ := filepath.Glob(filepath.Join(dir, "*2"))
+		time.Sleep(time.Minute)
+		s.Stop(2)
+		s.Must(os.CopyFS(snapshot, os.DirFS(folders[0])))
+		s.Restart(2)
+		s.wantUnused("30s", "t", 0, nothingElse)
+
+		reader := s.NewClient(kgo.ConsumeTopics("t"))
+		time.Sleep(10 * time.Second)
+		reader.Close()
+		s.Stop(2)
+		s.Must(os.RemoveAll(folders[0]))
+		s.Must(os.CopyFS(folders[0], os.DirFS(snapshot)))
+		s.Restart(2)
+		s.wantUnused("30s", "", 0, `Cannot judge 1 topic \(t\): broker 2 has no record`)
 	})
 }
 
