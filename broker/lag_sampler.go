@@ -39,7 +39,7 @@ type lagSampler struct {
 
 func newLagSampler(b *Broker) *lagSampler {
 	s := &lagSampler{groups: b.groups, image: b.Image, nowMs: b.nowMs}
-	s.ctx, s.cancel = context.WithCancel(context.Background())
+	s.ctx, s.cancel = context.WithCancel(coord.ForMeasuring(context.Background()))
 	return s
 }
 

@@ -14,7 +14,7 @@ import (
 // HighWatermarks asks the leaders of partitions for their high watermarks. The result lacks the partitions whose
 // leader has answered with an error, or has not answered when ctx ends.
 func (g *Groups) HighWatermarks(ctx context.Context, list []ids.TopicPartition) map[ids.TopicPartition]ids.Offset {
-	return g.listOffsets(ctx, list, replica.Latest)
+	return g.listOffsets(ForMeasuring(ctx), list, replica.Latest)
 }
 
 // LogStarts is like HighWatermarks for the first offsets.
@@ -32,7 +32,8 @@ func (g *Groups) listOffsets(ctx context.Context, list []ids.TopicPartition, tim
 // RecordTimes asks the leaders of partitions for the timestamps at positions, see backlog.RecordTimes. The result lacks
 // the positions whose timestamp is not known when ctx ends.
 func (g *Groups) RecordTimes(ctx context.Context, list []extensions.Position) map[extensions.Position]int64 {
-	return askLeaders(ctx, g.ends, list, func(p extensions.Position) ids.TopicPartition { return p.TopicPartition }, g.ends.recordTimes)
+	partitionOf := func(p extensions.Position) ids.TopicPartition { return p.TopicPartition }
+	return askLeaders(ForMeasuring(ctx), g.ends, list, partitionOf, g.ends.recordTimes)
 }
 
 // askLeaders calls ask for all leaders at the same time, and merges the results that arrive before ctx ends. It does not

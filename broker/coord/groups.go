@@ -116,7 +116,7 @@ func (g shareGroups) queue(group string) sharemembers.Queue {
 func (g *Groups) LogEnds(list []deliverystate.Backlog, timeout time.Duration) []groupcoord.LogEnd {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	return g.ends.lookUp(ctx, list)
+	return g.ends.lookUp(ForMeasuring(ctx), list)
 }
 
 // Close ends the coordinator and its connections.

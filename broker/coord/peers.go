@@ -42,7 +42,14 @@ const (
 
 type canDoWithoutKey struct{}
 
-// CanDoWithout reports whether the caller of a DialPeer has another connection to the broker. A failure then stops no request.
+// ForMeasuring returns a context for requests that only measure something. A failed dial for them must not cost a
+// broker its leaderships, because the connections that clients depend on may still work.
+func ForMeasuring(ctx context.Context) context.Context {
+	return context.WithValue(ctx, canDoWithoutKey{}, true)
+}
+
+// CanDoWithout reports whether the caller of a DialPeer only measures, or has another connection to the broker. A failure
+// then stops no client.
 func CanDoWithout(ctx context.Context) bool { return ctx.Value(canDoWithoutKey{}) == true }
 
 // peers holds the connections to the brokers to which requests were sent.
@@ -121,7 +128,7 @@ func (p *peers) acquire(ctx context.Context, node ids.NodeID, partitions uint64)
 		return nil, errPeersClosed
 	}
 	if isNew {
-		go p.connect(node, l)
+		go p.connect(node, l, CanDoWithout(ctx))
 	}
 	for waited := idleWait; ; waited += idleWait {
 		if !chans.IsClosed(l.dialed) {
@@ -211,11 +218,11 @@ func (l *link) hasEnded() bool { return l.err != nil || l.peer != nil && chans.I
 func (l *link) isOpen() bool { return l.peer != nil && !l.failed && !l.hasEnded() }
 
 // connect opens the connection of a new link, which replaces the doubtful ones.
-func (p *peers) connect(node ids.NodeID, l *link) {
+func (p *peers) connect(node ids.NodeID, l *link, onlyMeasures bool) {
 	p.mu.Lock()
 	hasOther := slices.ContainsFunc(p.links[node], (*link).isOpen)
 	p.mu.Unlock()
-	ctx, cancel := context.WithTimeout(context.WithValue(p.ctx, canDoWithoutKey{}, hasOther), dialTimeout)
+	ctx, cancel := context.WithTimeout(context.WithValue(p.ctx, canDoWithoutKey{}, hasOther || onlyMeasures), dialTimeout)
 	defer cancel()
 	peer, err := p.dial(ctx, node)
 	var ended []Peer
