@@ -45,18 +45,13 @@ func AskOwn(ctx context.Context, broker kmsg.Requestor, wanted extensions.UsageR
 	return periods, err
 }
 
-// Read returns the rates of the last 10 to 20 seconds, the largest first. If brokers are missing, it returns the sums
-// of the others, and an admin.Partial error that names each missing broker.
-func Read(ctx context.Context, cl *kgo.Client, q Query) ([]Row, error) {
-	return read(ctx, cl, q, Ask)
-}
-
-// ReadOwn is like Read for the rows of the asking user.
+// ReadOwn returns the asking user's rates of the last 10 to 20 seconds, the largest first. If brokers are missing, it
+// returns the sums of the others, and an admin.Partial error that names each missing broker.
 func ReadOwn(ctx context.Context, cl *kgo.Client, q Query) ([]Row, error) {
 	return read(ctx, cl, q, AskOwn)
 }
 
-// ReadVisible is Read, or ReadOwn for a user without DESCRIBE on the cluster.
+// ReadVisible is like ReadOwn, but returns the rows of all users to one with DESCRIBE on the cluster.
 func ReadVisible(ctx context.Context, cl *kgo.Client, q Query) (rows []Row, isOwn bool, err error) {
 	var denied atomic.Bool
 	rows, err = read(ctx, cl, q, func(ctx context.Context, broker kmsg.Requestor, wanted extensions.UsageRequest) ([]extensions.UsagePeriod, error) {
