@@ -204,7 +204,8 @@ func TestFollowerKeepsCommittedRecordsThatItsLeaderLacks(t *testing.T) {
 	lost := s.read(1, allSegments)[50*131:]
 	s.stopLast(s.Stop, 2)
 	s.remove(1, "orders-0", "*-checkpoint")
-	for _, name := range []string{".kafka_cleanshutdown", "meta.properties", ".lock", "bootstrap.checkpoint", "gregor-remote-compared", "gregor-remote-store"} {
+	for _, name := range []string{".kafka_cleanshutdown", "meta.properties", ".lock", "bootstrap.checkpoint", "gregor-remote-compared", "gregor-remote-store",
+		"gregor-last-uses"} {
 		must(t, os.RemoveAll(filepath.Join(old, name)))
 	}
 	must(t, os.CopyFS(logs, os.DirFS(old)))
