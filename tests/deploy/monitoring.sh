@@ -94,6 +94,8 @@ api() { curl -sS --fail-with-body "http://localhost:9090/api/v1/$1" "${@:2}"; }
 has_data() { api query --data-urlencode "query=$1" | jq -e 'if any(.data.result[]?; .value[1] != "NaN") then true else ., false end'; }
 
 # queries_of BOARD TOPIC GROUP INSTANCE prints the queries as Grafana sends them, also those of the variables.
+# Windows of hours shrink to seconds, because this Prometheus has no longer history. The forecast of a full disk loses its
+# horizon, because the load is small beside the machine's disk.
 queries_of() {
   jq -r --arg topic "$2" --arg group "$3" --arg instance "$4" '
     ([.templating.list[] | select(.name == "prefix").query][0] // "") as $prefix |
@@ -101,14 +103,17 @@ queries_of() {
     (.templating.list[] | select(.type == "query").query | capture("^label_values\\((?<series>.*), (?<name>\\w+)\\)$") // error("unknown kind of variable")
       | "label_replace(\(.series), \"found\", \"yes\", \"\(.name)\", \".+\") and on (found) label_replace(vector(1), \"found\", \"yes\", \"\", \"\")")
     | gsub("\\$job"; "shop") | gsub("\\$topic"; $topic) | gsub("\\$group"; $group) | gsub("\\$instance"; $instance)
-    | gsub("\\$\\{prefix:raw\\}"; $prefix) | gsub("\\$__(rate_interval|range)"; "1m")' "$1"
+    | gsub("\\$\\{prefix:raw\\}"; $prefix) | gsub("\\$__(rate_interval|range)"; "1m")
+    | gsub("\\[(?<n>[0-9]+)h:[0-9]+m\\]"; "[\(.n)0s:2s]") | gsub("(?<start>\\[|offset )(?<n>[0-9]+)h"; "\(.start)\(.n)0s")
+    | gsub(" < 30 \\* 86400"; "")' "$1"
 }
 
 # A rule for a bad state matches nothing in a healthy cluster, so only the label of the state must exist.
 # The metrics of backups and mirrors do not come from nodes; packages.sh checks the former.
+# Held records are older than a week; tests/integration/default_retention_test.go checks their metric.
 selectors_of_alerts() {
   api rules | jq -r '.data.groups[].rules[].query' | grep -oE '\b(up\b|(kafka|gregor|process)_\w+)(\{[^}]*\})?' |
-    grep -vE '^gregor_backup_|gregor[-_]mirror' | sed -E 's/current_state=~?"[^"]*"/current_state="leader"/' | sort -u
+    grep -vE '^gregor_backup_|gregor[-_]mirror|^gregor_sharegroup_held_bytes' | sed -E 's/current_state=~?"[^"]*"/current_state="leader"/' | sort -u
 }
 
 # all_have_data checks the queries in a file.
