@@ -101,6 +101,7 @@ func moveAwayAndBack(t *testing.T, leave, comeBack func(*rig.Rig)) {
 		for ; hasKey(); time.Sleep(110 * time.Millisecond) {
 			put("other", []byte("v")) // the cleaner works only on rolled segments
 		}
+		time.Sleep(time.Second) // each follower has its own cleaner, and may still have the tombstone
 		move(func() { comeBack(c) }, 1, 2, 3)
 		move(nothing, 3)
 		if hasKey() {
