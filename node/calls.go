@@ -138,18 +138,19 @@ func (s *services) getOwnUsage(in api.Incoming[extensions.UsageRequest, []extens
 
 func (s *services) getLagHistory(in api.Incoming[string, []extensions.LagSample]) {
 	client := new(api.ClientOf(in.Call))
-	if !s.mayDescribe(client, kmsg.ACLResourceTypeGroup, in.Asked) {
+	if !mayDescribe(s.authorizer, client, kmsg.ACLResourceTypeGroup, in.Asked) {
 		in.Answer(nil)
 		return
 	}
-	in.Answer(s.broker.LagHistory(in.Asked, func(topic string) bool { return s.mayDescribe(client, kmsg.ACLResourceTypeTopic, topic) }))
+	isVisible := func(topic string) bool { return mayDescribe(s.authorizer, client, kmsg.ACLResourceTypeTopic, topic) }
+	in.Answer(s.broker.LagHistory(in.Asked, isVisible))
 }
 
 func (s *services) listLagging(in api.Incoming[extensions.None, []extensions.LaggingGroup]) {
 	client := new(api.ClientOf(in.Call))
 	isVisible := func(group, topic string) bool {
-		return s.mayDescribe(client, kmsg.ACLResourceTypeGroup, group) &&
-			s.mayDescribe(client, kmsg.ACLResourceTypeTopic, topic)
+		return mayDescribe(s.authorizer, client, kmsg.ACLResourceTypeGroup, group) &&
+			mayDescribe(s.authorizer, client, kmsg.ACLResourceTypeTopic, topic)
 	}
 	go func() { in.Answer(s.broker.LaggingGroups(isVisible)) }()
 }

@@ -91,7 +91,8 @@ func (u *lastUses) collectLocked() {
 // run collects and saves until ctx ends.
 func (u *lastUses) run(ctx context.Context) {
 	for round := 1; ; round++ {
-		if sleep.For(ctx, collectUsesEvery); ctx.Err() != nil {
+		sleep.For(ctx, collectUsesEvery)
+		if ctx.Err() != nil {
 			return
 		}
 		u.mu.Lock()
@@ -127,9 +128,6 @@ func (u *lastUses) serve(in api.Incoming[[]ids.TopicID, extensions.LastUses]) {
 // report leaves out the topics that the client may not describe. As in gregor top, the names of other users' clients
 // need DESCRIBE on the cluster.
 func (u *lastUses) report(client *authz.Client, wanted []ids.TopicID) extensions.LastUses {
-	mayDescribe := func(kind kmsg.ACLResourceType, name string) bool {
-		return u.n.authorizer == nil || u.n.authorizer.Rules().Allows(client, kmsg.ACLOperationDescribe, kind, name)
-	}
 	img, isSeen := u.n.broker.Image(), map[ids.TopicID]bool{}
 	wanted = slices.DeleteFunc(wanted, func(id ids.TopicID) bool {
 		t := img.Topics.ByID(id)
@@ -137,7 +135,7 @@ func (u *lastUses) report(client *authz.Client, wanted []ids.TopicID) extensions
 			return true
 		}
 		isSeen[id] = true
-		return !mayDescribe(kmsg.ACLResourceTypeTopic, t.Name)
+		return !mayDescribe(u.n.authorizer, client, kmsg.ACLResourceTypeTopic, t.Name)
 	})
 	var out extensions.LastUses
 	u.mu.Lock()
@@ -147,7 +145,7 @@ func (u *lastUses) report(client *authz.Client, wanted []ids.TopicID) extensions
 	}
 	u.mu.Unlock()
 	out.Time = u.n.clock.Now().UnixMilli()
-	if !mayDescribe(kmsg.ACLResourceTypeCluster, authz.ClusterName) {
+	if !mayDescribe(u.n.authorizer, client, kmsg.ACLResourceTypeCluster, authz.ClusterName) {
 		for i := range out.Topics {
 			lastuse.HideOthers(&out.Topics[i], usage.Shorten(client.Principal.Name))
 		}

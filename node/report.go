@@ -79,7 +79,7 @@ func (h *reporter) heldRecords(client *authz.Client) []extensions.HeldRecords {
 		return nil
 	}
 	isHidden := func(kind kmsg.ACLResourceType, name string) bool {
-		return n.authorizer != nil && name != "" && !n.authorizer.Rules().Allows(client, kmsg.ACLOperationDescribe, kind, name)
+		return name != "" && !mayDescribe(n.authorizer, client, kind, name)
 	}
 	return slices.DeleteFunc(n.broker.MetricSources().Replicas.Held.List(), func(r extensions.HeldRecords) bool {
 		return isHidden(kmsg.ACLResourceTypeTopic, r.Topic) || isHidden(kmsg.ACLResourceTypeGroup, r.Group)

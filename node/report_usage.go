@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregorbroker/gregor/broker/api"
 	"github.com/gregorbroker/gregor/controller/authz"
 	"github.com/gregorbroker/gregor/protocol/conn/usage"
 	"github.com/gregorbroker/gregor/protocol/extensions"
@@ -21,7 +22,7 @@ func (s *services) usage(client *authz.Client, wanted extensions.UsageRequest) [
 		}
 	}
 	visible := func(kind kmsg.ACLResourceType, name string) string {
-		if name == "" || s.mayDescribe(client, kind, name) {
+		if name == "" || mayDescribe(s.authorizer, client, kind, name) {
 			return name
 		}
 		return usage.Several
@@ -51,6 +52,6 @@ func ownRows(client *authz.Client, periods []extensions.UsagePeriod) []extension
 	return periods
 }
 
-func (s *services) mayDescribe(client *authz.Client, kind kmsg.ACLResourceType, name string) bool {
-	return s.authorizer == nil || s.authorizer.Rules().Allows(client, kmsg.ACLOperationDescribe, kind, name)
+func mayDescribe(z *api.Authorizer, client *authz.Client, kind kmsg.ACLResourceType, name string) bool {
+	return z == nil || z.Rules().Allows(client, kmsg.ACLOperationDescribe, kind, name)
 }

@@ -19,13 +19,10 @@ func (s *services) getTopicRoles(in api.Incoming[[]ids.TopicID, []extensions.Top
 // topicRoles needs only DESCRIBE on a topic. A client that read the settings itself would miss the roles in those
 // that it may not read, and would call the topic unused.
 func (s *services) topicRoles(client *authz.Client, wanted []ids.TopicID) []extensions.TopicRole {
-	mayDescribe := func(kind kmsg.ACLResourceType, name string) bool {
-		return s.authorizer == nil || s.authorizer.Rules().Allows(client, kmsg.ACLOperationDescribe, kind, name)
-	}
 	img := s.broker.Image()
 	visible := map[string]ids.TopicID{}
 	for _, id := range wanted {
-		if t := img.Topics.ByID(id); t != nil && mayDescribe(kmsg.ACLResourceTypeTopic, t.Name) {
+		if t := img.Topics.ByID(id); t != nil && mayDescribe(s.authorizer, client, kmsg.ACLResourceTypeTopic, t.Name) {
 			visible[t.Name] = id
 		}
 	}
@@ -47,7 +44,7 @@ func (s *services) topicRoles(client *authz.Client, wanted []ids.TopicID) []exte
 		topic := own[prop.ErrorsDeadletterqueueTopicName.Name()]
 		switch _, isVisible := visible[topic]; {
 		case !isVisible:
-		case mayDescribe(kmsg.ACLResourceTypeGroup, group):
+		case mayDescribe(s.authorizer, client, kmsg.ACLResourceTypeGroup, group):
 			add(topic, extensions.RoleDeadLetters, group)
 		case !hasHiddenQueue[topic]:
 			hasHiddenQueue[topic] = true

@@ -42,7 +42,9 @@ func (all answers) coverageOf(id ids.TopicID, t topic.Topic) coverage {
 		} else if a.err != nil && c.failure == nil {
 			c.failure = fmt.Errorf("broker %d %w", h.Broker, a.err)
 		}
-		if observed < c.observed && (a.err != nil || known-observed > sameStart || a.ObservedFrom > h.From && h.From != ids.NoOffset) {
+		missedItsReplica := h.From != ids.NoOffset && a.ObservedFrom > h.From
+		hasOwnGap := a.err != nil || known-observed > sameStart || missedItsReplica
+		if observed < c.observed && hasOwnGap {
 			c.reason = fmt.Sprintf("broker %d %s", h.Broker, problem)
 		}
 		c.observed = min(c.observed, observed)

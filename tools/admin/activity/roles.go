@@ -31,7 +31,8 @@ func describeRoles(roles []extensions.TopicRole) (lines []string) {
 			lines = append(lines, fmt.Sprintf("The cluster needs it for %s.", human.Text(role.Kind)))
 		}
 	}
-	if slices.Sort(queues); len(queues) > 0 {
+	if len(queues) > 0 {
+		slices.Sort(queues)
 		lines = append(lines, fmt.Sprintf("It gets the dead letters of %s.", human.Some(slices.Compact(queues))))
 	}
 	slices.Sort(lines)

@@ -29,7 +29,7 @@ const (
 	stickyBytes = 64 << 10
 	// metadataAge is the time after which the sender looks for new partitions, as Java's producer does.
 	metadataAge = 5 * time.Minute
-	// unacknowledgedAge replaces metadataAge with acks=0, where no error tells of a new leader.
+	// With acks=0 the sender uses unacknowledgedAge instead, because no response reports a leader change.
 	unacknowledgedAge = time.Second
 )
 
