@@ -175,6 +175,7 @@ func (s *Service) readLogEnds(d *shareOffsets, done func(*shareOffsets)) {
 // describe returns the group's entry in the response.
 func (d *shareOffsets) describe(asked *kmsg.DescribeShareGroupOffsetsRequestGroup) kmsg.DescribeShareGroupOffsetsResponseGroup {
 	wantsOutlook := extensions.OutlookTag.In(&asked.UnknownTags)
+	wantsRanges := extensions.UnfinishedTag.In(&asked.UnknownTags)
 	r := kmsg.NewDescribeShareGroupOffsetsResponseGroup()
 	if r.GroupID = asked.GroupID; d.bad != nil {
 		r.ErrorCode, r.ErrorMessage = d.bad.Code, textOf(d.bad)
@@ -191,6 +192,9 @@ func (d *shareOffsets) describe(asked *kmsg.DescribeShareGroupOffsetsRequestGrou
 		entry := p.describe()
 		if wantsOutlook && p.end.Outlook != nil {
 			extensions.OutlookTag.Set(&entry.UnknownTags, *p.end.Outlook)
+		}
+		if wantsRanges && p.state.HasLag() && p.end.TruncatedStart == nil {
+			extensions.UnfinishedTag.Set(&entry.UnknownTags, p.unfinishedRanges())
 		}
 		t.Partitions = append(t.Partitions, entry)
 	}
@@ -214,4 +218,11 @@ func (p *sharePartition) describe() kmsg.DescribeShareGroupOffsetsResponseGroupT
 		r.Lag = p.end.Lag(&p.state)
 	}
 	return r
+}
+
+func (p *sharePartition) unfinishedRanges() (ranges [][2]ids.Offset) {
+	for _, r := range p.unfinished.Ranges {
+		ranges = append(ranges, [2]ids.Offset{r.From, r.To})
+	}
+	return ranges
 }

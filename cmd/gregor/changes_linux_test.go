@@ -54,12 +54,19 @@ func TestDryRunsChangeNothing(t *testing.T) {
 				}
 				return nil
 			})
+			if c.conduct == insists {
+				if out, changed, err := s.run(c.line, ""); changed != "" || !errors.Is(err, command.ErrUnconfirmed) {
+					t.Fatalf("%s in a script changes %q: %v\n%s", c.line, changed, err, out)
+				}
+			}
 			out, changed, err := s.run(c.line, "\n")
-			if (changed != "") != (c.conduct == acts) || errors.Is(err, command.ErrDeclined) != (c.conduct == asks) {
+			if (changed != "") != (c.conduct == acts) || errors.Is(err, command.ErrDeclined) != (c.conduct == asks || c.conduct == insists) {
 				t.Fatalf("%s at a terminal changes %q: %v\n%s", c.line, changed, err, out)
 			}
 			if strings.HasPrefix(c.line, "topic delete") {
 				out, changed, err = s.run(c.line, "y\n")
+			} else if c.conduct == asks {
+				out, changed, err = s.run(c.line, "")
 			} else if c.conduct != acts {
 				out, changed, err = s.run(c.line+" --execute", "n\n")
 			}
@@ -243,6 +250,9 @@ func (c changeRecorder) Write(frame []byte) (int, error) {
 	harmless := onlyReads.MatchString(name) || validates.IsValid() && validates.Bool()
 	if metadata, ok := req.(*kmsg.MetadataRequest); ok {
 		harmless = !metadata.AllowAutoTopicCreation
+	}
+	if deletion, ok := req.(*kmsg.DeleteTopicsRequest); ok {
+		harmless = len(deletion.Topics)+len(deletion.TopicNames) == 0
 	}
 	if !harmless {
 		fmt.Fprint(c.names, name, " ")

@@ -16,12 +16,13 @@ var withoutChanges = strings.Split("acl list,acl who,audit verify,audit verify-t
 	"doctor,dump,export,group describe,group list,logdir list,mirror status,quota list,random-uuid,schema check,schema get,schema list,schema verify,server,share describe,share jobs,share list,"+
 	"top,topic describe,topic list,txn describe,txn list,user list,version", ",")
 
-// conduct is what a command does without --dry-run and --execute. It must never change, because scripts rely on it.
+// conduct is what a command does without --dry-run and --execute. Scripts rely on it.
 type conduct int
 
 const (
-	acts conduct = iota
-	asks         // at a terminal; elsewhere it acts
+	acts    conduct = iota
+	asks            // at a terminal; elsewhere it acts
+	insists         // it asks at a terminal; elsewhere it fails, because it loses data for good
 	previews
 )
 
@@ -40,14 +41,16 @@ var changes = []change{
 	{acts, "produce new"},
 	{acts, "consume new --group readers"},
 	{previews, "group reset readers --to earliest"},
-	{asks, "group delete readers"},
+	{insists, "group delete readers"},
 	{acts, "config set topic new segment.bytes=1.5GiB"},
-	{asks, "config set topic new retention.ms=2d"},
+	{insists, "config set topic new retention.ms=2d"},
 	{acts, "config set topic new retention.ms=3d"},
-	{asks, "config set topic new retention.bytes=1GB cleanup.policy=delete"},
+	{insists, "config set topic new retention.bytes=1GB cleanup.policy=delete"},
 	{acts, "config unset topic new retention.bytes cleanup.policy"},
-	{asks, "config unset topic new retention.ms"},
-	{asks, "txn abort open"},
+	{acts, "config unset topic new retention.ms"},
+	{acts, "config set topic new retention.ms=-1"},
+	{insists, "config unset topic new retention.ms"},
+	{insists, "txn abort open"},
 	{previews, "backup new --to $DIR/backup"},
 	{previews, "restore new --as copy --from $DIR/backup"},
 	{previews, "backup --to $DIR/backup"},
@@ -59,7 +62,7 @@ var changes = []change{
 	{previews, "topic empty new"},
 	{asks, "topic delete new"},
 	{previews, "topic undelete new"},
-	{asks, "topic delete new --purge"},
+	{insists, "topic delete new --purge"},
 	{acts, "topic copy jobs jobs-copy"},
 	{previews, "topic rename jobs-copy jobs-renamed"},
 	{acts, "acl allow User:ann read --topic other"},
@@ -74,9 +77,10 @@ var changes = []change{
 	{acts, "schema register s $DIR/s.avsc"},
 	{asks, "schema compatibility s --set FULL"},
 	{asks, "schema delete s"},
+	{insists, "schema delete s --permanent"},
 	{acts, "share create idle jobs --from latest --max-age 7d"},
-	{asks, "share reset idle --to earliest"},
-	{asks, "share delete idle"},
+	{insists, "share reset idle --to earliest"},
+	{insists, "share delete idle"},
 	{acts, "share retry workers jobs 0 0"},
 	{asks, "share skip workers jobs 0 1"},
 	{acts, "share redrive workers --cause skipped"},
@@ -97,8 +101,8 @@ var changes = []change{
 	{acts, "cluster moves --cancel"},
 	{acts, "cluster set-feature share.version=1"},
 	{acts, "cluster unregister-controller 9"},
-	{asks, "cluster unregister 2 --force"},
-	{asks, "topic delete __consumer_offsets"},
+	{insists, "cluster unregister 2 --force"},
+	{insists, "topic delete __consumer_offsets"},
 }
 
 func TestEveryChangeHasBothFlags(t *testing.T) {
@@ -144,25 +148,6 @@ func TestEveryFlagReadsNumbersAsShown(t *testing.T) {
 				t.Errorf("%s --%s: %q or 0x10 gives %v, %v; want %s and an error", cmd.CommandPath(), f.Name, typed, f.Value, err, want)
 			}
 		})
-	}
-}
-
-func TestOnlySomeValuesCanDeleteRecords(t *testing.T) {
-	t.Parallel()
-	for change, want := range map[string]bool{ // a key, its old and its new value; ? is not known
-		"retention.ms 5 4": true, "retention.ms 5 5": false, "retention.ms 5 6": false, "retention.ms 5 -1": false,
-		"retention.bytes -1 9": true, "log.retention.ms ? 9": true, "log.retention.ms ? -1": false, "retention.ms 5 ?": true,
-		"local.retention.ms 5 4": false, "gregor.topic.undelete.ms 5 0": true, "segment.ms 5 ?": false,
-		"gregor.share.max.age.ms 0 9": true, "gregor.share.max.age.ms 9 0": false,
-		"cleanup.policy compact delete": true, "cleanup.policy delete compact,delete": true, "cleanup.policy compact,delete compact": false,
-		"remote.storage.enable false true": false, "remote.storage.enable true false": true, "remote.storage.enable false false": false,
-		"unclean.leader.election.enable false true": true, "unclean.leader.election.enable true false": false,
-	} {
-		words := strings.Fields(change)
-		value := func(i int) *string { return map[bool]*string{true: &words[i]}[words[i] != "?"] }
-		if got := config.CanDeleteRecords(config.Entry{Key: words[0], Value: value(1)}, value(2)); got != want {
-			t.Errorf("%s: %v", change, got)
-		}
 	}
 }
 

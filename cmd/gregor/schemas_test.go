@@ -103,7 +103,7 @@ func TestSchemaCommands(t *testing.T) {
 		s.run("", "schema delete orders-value --version 3", "error: orders-value has no version 3")
 		s.run("", "schema delete orders-value --version latest", "version 2 deleted")
 		s.run("", "consume copy --decode --group g", "{\"id\":9007199254740992}\n\n{\"id\":7}\n")
-		s.run("", "schema delete orders-value --permanent", "versions 1, 2 deleted permanently")
+		s.run("", "schema delete orders-value --permanent --execute", "versions 1, 2 deleted permanently")
 		s.run("", "schema get --id 1 --version 1", "error: give either")
 		s.run("", "schema get orders-value", "error: registry ")
 	})

@@ -16,6 +16,9 @@ import (
 // DeleteTopics deletes topics by name or by id. A topic that occurs twice in the request is not
 // deleted, even if it occurs once by name and once by id.
 func DeleteTopics(e *Env, req *kmsg.DeleteTopicsRequest) (Decision, error) {
+	if names, isPreview := extensions.PreviewDeletionTag.Get(&req.UnknownTags); isPreview {
+		return previewDeletions(e, req, names)
+	}
 	if !e.Config.Bool(prop.DeleteTopicEnable) {
 		if req.Version < 3 {
 			return Decision{}, errorf(kerr.InvalidRequest, "This version does not support topic deletion.")
@@ -36,7 +39,7 @@ func DeleteTopics(e *Env, req *kmsg.DeleteTopicsRequest) (Decision, error) {
 		topicIDs = nil // a late request must not delete a topic that has returned
 	}
 	for _, t := range w.resolve(names, topicIDs) {
-		err := cmp.Or(e.deleted().checkProtection(t.Name), e.checkRemoteMetadataDeletion(t.Name))
+		err := e.checkDeletion(t)
 		if err == nil && extensions.MustKeepTag.In(&req.UnknownTags) {
 			err = e.deleted().checkReturn(t)
 		}
@@ -55,6 +58,10 @@ func DeleteTopics(e *Env, req *kmsg.DeleteTopicsRequest) (Decision, error) {
 	}
 	d.Atomic = len(d.Records) <= max(deleted, MaxRecords/10) // many descriptions may not fit into one batch
 	return d, nil
+}
+
+func (e *Env) checkDeletion(t *image.Topic) *Error {
+	return cmp.Or(e.deleted().checkProtection(t.Name), e.checkRemoteMetadataDeletion(t.Name))
 }
 
 // purge gives up a deleted topic. One that the client may not delete is unknown to it.

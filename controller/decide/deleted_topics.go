@@ -68,13 +68,20 @@ func (e deletedTopics) checkReturn(t *image.Topic) *Error {
 		return errorf(kerr.PolicyViolation, "The topic would not be kept for long enough: set %s to at least %d.",
 			prop.GregorTopicUndeleteMs.Name(), extensions.MinKeptMs)
 	}
-	if err := e.checkAllRunGregor(); err != nil {
-		return err
+	return e.whyFinal(t)
+}
+
+// whyFinal returns the reason why a topic could not return after its deletion, or nil.
+func (e deletedTopics) whyFinal(t *image.Topic) *Error {
+	switch {
+	case e.undeleteMs() <= 0:
+		return errorf(kerr.PolicyViolation, "The topic would not be kept, because %s is 0.", prop.GregorTopicUndeleteMs.Name())
+	case image.IsInternalTopic(t.Name) || t.Name == ids.RemoteMetadataTopic:
+		return errorf(kerr.PolicyViolation, "The topic would not be kept, because it is internal.")
+	case len(t.Partitions) > maxReturningPartitions:
+		return errorf(kerr.PolicyViolation, "The topic would not be kept, because it has more than %d partitions.", maxReturningPartitions)
 	}
-	if !e.keepDeleted(&Decision{}, t, false) {
-		return errorf(kerr.PolicyViolation, "The topic would not be kept, because it is internal or has more than %d partitions.", maxReturningPartitions)
-	}
-	return nil
+	return e.checkAllRunGregor()
 }
 
 func (e deletedTopics) checkAllRunGregor() *Error {

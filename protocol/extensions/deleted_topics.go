@@ -14,6 +14,26 @@ var PurgeTag = Tag[Purge]{1_000_061, encodePurge, decodePurge}
 // MustKeepTag in DeleteTopics rejects the deletion of a topic that could not return for at least MinKeptMs.
 const MustKeepTag Flag = 1_000_064
 
+var (
+	// PreviewDeletionTag in DeleteTopics names topics whose deletion is only checked. The request itself names no topic, so
+	// a controller that ignores the tag deletes nothing.
+	PreviewDeletionTag = Tag[[]string]{number: 1_000_330}
+	// DeletionOutcomesTag of the response has an element for each of those names.
+	DeletionOutcomesTag = Tag[[]DeletionOutcome]{number: PreviewDeletionTag.number}
+)
+
+// MaxPreviewedDeletions limits the names in PreviewDeletionTag.
+const MaxPreviewedDeletions = 100
+
+// DeletionOutcome is what the deletion of a topic would do.
+type DeletionOutcome struct {
+	ErrorCode int16 `json:"error,omitempty"`
+	// Message belongs to the error. Without an error, it says why KeptMs is 0.
+	Message *string `json:"message,omitempty"`
+	// KeptMs is the time for which the topic could be undeleted.
+	KeptMs int64 `json:"keptMs,omitempty"`
+}
+
 // MinKeptMs is the time in which a person can repeat a rename that was interrupted.
 const MinKeptMs = 5 * 60_000
 

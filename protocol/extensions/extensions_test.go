@@ -207,6 +207,10 @@ var payloads = []payload{
 			`"refused":[{"reason":"r","listener":"L","problem":"p","cure":"c","harmful":true,"count":1,"addresses":["a"],`+
 			`"client":{"user":"u"},"error":"e"}],"oldLogins":[{"clientId":"c"}],"newLogins":[{"clientId":"n"}],`+
 			`"unenforced":["u"],"revocationsDue":{"L":5}}],"forbidden":true}`),
+	pin(PreviewDeletionTag, 1000330, []string{"t"}, `["t"]`),
+	pin(DeletionOutcomesTag, 1000330, []DeletionOutcome{{1, new("m"), 2}}, `[{"error":1,"message":"m","keptMs":2}]`),
+	pin(InheritedTag, 1000331, Inherited{map[string]string{"k": "v"}, true}, `{"values":{"k":"v"},"defaultRetention":true}`),
+	pin(UnfinishedTag, 1000332, [][2]ids.Offset{{1, 2}}, `[[1,2]]`),
 	pin(servicesTag, 1000085, Services{true, "http://:1", true, &RegistryHealth{"a", "b", 1, 2, 3}, nil, nil, nil, false, nil},
 		`{"switched":true,"registry":"http://:1","readOnly":true,"health":{"unreadable":"a","unwritable":"b","skipped":1,"firstSkipped":2,"lostId":3}}`),
 }

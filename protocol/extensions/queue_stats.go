@@ -9,6 +9,9 @@ var (
 	ShareStatsTag = Tag[[]ShareStats]{number: StatsScopeTag.number}
 	// OutlookTag is in each partition of a group whose entry in the request asks for it. The coordinator answers it.
 	OutlookTag = Tag[Outlook]{number: StatsScopeTag.number}
+	// UnfinishedTag is asked and answered like OutlookTag. Its ascending ranges contain all unfinished records, and end
+	// before their second offset. They also contain transaction markers, and finished jobs among scheduled ones.
+	UnfinishedTag = Tag[[][2]ids.Offset]{number: 1_000_332}
 )
 
 // Outlook is what the leader of a partition finds in a Backlog besides the due records. Clients get it as JSON.

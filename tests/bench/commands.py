@@ -70,7 +70,7 @@ def measure(gregor: str, address: str, folder: Path, wanted: str) -> None:
                     cells = [statistics.median(r[tool][figure] for r in rounds) for figure in (0, 1) for tool in (0, 1)]
                     sys.stdout.write(f"| {name} | {' | '.join(f'{cell:.2f}' for cell in cells)} |\n")
                     sys.stdout.flush()
-            run(f"{gregor} topic delete {topic} --purge -b {address}")
+            run(f"{gregor} topic delete {topic} --purge --execute -b {address}")
 
 
 def main() -> None:

@@ -125,7 +125,7 @@ func TestRestoreNamesTheRunBeforeAnAccident(t *testing.T) {
 	for name, accident := range map[string]func(*backedUp){
 		"emptied": func(c *backedUp) { c.deleteBefore(3) },
 		"a wrong retention that a run sees before it applies": func(c *backedUp) {
-			c.run("config set topic t retention.ms=1", 0, ``)
+			c.run("config set topic t retention.ms=1 --execute", 0, ``)
 			c.run("backup --execute", 0, ``)
 			c.deleteBefore(3)
 		},
@@ -233,7 +233,7 @@ func TestRestoreUntilATime(t *testing.T) {
 		c.commit("new", 5)
 		c.run("restore t --replace --execute --until "+until, 1, `run gregor backup first`)
 		c.run("restore t --as early --execute --until "+until, 1, `restored.*since the last run are missing`)
-		c.run("config set topic t retention.ms=3600000", 0, ``)
+		c.run("config set topic t retention.ms=3600000 --execute", 0, ``)
 		c.run("backup --execute", 0, ``)
 
 		c.run("restore t --replace --execute --until 1999-01-01", 1, `no records before 1999.*check the time`)

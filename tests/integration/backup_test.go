@@ -482,7 +482,7 @@ func TestBackupGivesAnUndeletedTopicItsGroups(t *testing.T) {
 		c.Must(share.SetStarts(c.Ctx, c.Client, "q", []share.Start{{Topic: "t", Start: 1}}))
 		c.run("backup --execute", 0, ``)
 		c.write(c.Client, "c")
-		c.run("share delete q", 0, ``)
+		c.run("share delete q --execute", 0, ``)
 		c.run("topic delete t", 0, ``)
 		c.run("restore t", 0, `gregor topic undelete t`)
 		c.run("topic undelete t --execute", 0, ``)

@@ -437,7 +437,7 @@ func TestEmptyBatchesOfCopiesHaveNoAge(t *testing.T) {
 			}
 		}
 
-		c.run(fmt.Sprint("config set topic t retention.ms=", 20*3_600_000), 0, ``)
+		c.run(fmt.Sprint("config set topic t --execute retention.ms=", 20*3_600_000), 0, ``)
 		left := fmt.Sprintf("%d %d:c %d:d %d", farOffset+1, farOffset+2, 2*farOffset, end)
 		c.Until("retention has removed a and b", func() bool {
 			starts, err := c.Admin.ListStartOffsets(c.Ctx, "t")

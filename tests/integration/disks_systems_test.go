@@ -172,7 +172,7 @@ func stallFetch(c *rig.Rig) (readRest func()) {
 func TestOpenFilesDoNotHurtOnWindows(t *testing.T) {
 	for name, command := range map[string]string{
 		"compaction": "set topic t cleanup.policy=compact",
-		"retention":  "set topic t retention.bytes=1",
+		"retention":  "set topic t retention.bytes=1 --execute",
 		"deletion":   "delete t",
 	} {
 		for _, scanned := range []string{"nothing", "checkpoint", ".log", "index"} {

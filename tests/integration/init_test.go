@@ -244,7 +244,7 @@ func TestInitializedNodeTakesOnlyACompleteRevisedLogin(t *testing.T) {
 		for range 4 {
 			p.InitAgain(setup.Request{Rotate: setup.NodePassword})
 		}
-		p.AwaitOutput("", cli.ConfigCommand, "set", "broker", "log.retention.ms=1000000000") // it rebuilds the logins
+		p.AwaitOutput("", cli.ConfigCommand, "set", "broker", "log.retention.ms=1000000000", "--execute") // it rebuilds the logins
 		const login = `.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required ` +
 			`username="node" password="other" user_node="other" revision=`
 		p.Edit(1, "listener.name.brokers"+login+`"3";`, "listener.name.controller"+login+`"4"`)

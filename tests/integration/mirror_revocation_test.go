@@ -105,7 +105,7 @@ func TestMirrorRevokesByDefault(t *testing.T) {
 		await("acl list", "User:late", false)
 		await("acl list", "User:early", false)
 
-		standby.run("topic delete "+transfer.AccessHistoryTopic+" --purge", 0, ``)
+		standby.run("topic delete "+transfer.AccessHistoryTopic+" --purge --execute", 0, ``)
 		time.Sleep(25 * time.Second)
 		old.run("user delete late", 0, ``)
 		await("user list", "late", false)

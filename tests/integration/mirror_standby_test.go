@@ -128,7 +128,7 @@ func TestMirrorCopiesOffsetsBesideTopicsWithoutACopy(t *testing.T) {
 		old.commit("app", 1)
 		standby.follow("")
 		standby.awaitCommitted("app", 1)
-		old.run("topic delete app-store-changelog --purge", 0, "")
+		old.run("topic delete app-store-changelog --purge --execute", 0, "")
 		old.run("topic create app-store-changelog", 0, "")
 		old.send("app-store-changelog", "x")
 		standby.awaitStatus(1, `changelog +stopped.*taken +blocked`)
@@ -357,7 +357,7 @@ func TestMirrorDoesNotBringBackAMovedTopicThatWasDeleted(t *testing.T) {
 		time.Sleep(15 * time.Second)
 		stop()
 		standby.run("acl remove User:first --topic t", 0, "")
-		standby.run("topic delete t --purge", 0, "")
+		standby.run("topic delete t --purge --execute", 0, "")
 
 		standby.follow("")
 		time.Sleep(25 * time.Second)

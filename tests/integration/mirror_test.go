@@ -385,7 +385,7 @@ func TestMirrorReplacesOnlyAnUnusedTopic(t *testing.T) {
 		standby.want("t", "0 0:own 1")
 		standby.awaitStatus(1, `t +blocked.*has its own topic`)
 
-		old.run("topic delete again --purge", 0, "")
+		old.run("topic delete again --purge --execute", 0, "")
 		standby.awaitStatus(1, `again +orphaned`)
 		old.run("topic create again", 0, "")
 		standby.awaitStatus(1, `again +stopped.*created it again`)

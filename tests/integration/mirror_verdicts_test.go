@@ -36,7 +36,7 @@ func TestMirrorCallsATopicSplitUntilItSeesTheFix(t *testing.T) {
 		standby.mirror("status", 1, `OFFSETS\nt +split +2 `)
 		standby.mirror("status last", 0, `last +moved +- .*no mirror has checked the old topic since`)
 
-		old.run("topic delete t --purge", 0, "")
+		old.run("topic delete t --purge --execute", 0, "")
 		standby.follow("")
 		standby.awaitStatus(0, `last +moved +0 .*\nt +moved +0 `)
 	})
@@ -132,7 +132,7 @@ func TestMirrorShowsTheAgeOfAStreamsGroupThatItHoldsBack(t *testing.T) {
 		}
 		standby.wantCommitted("app", 1)
 
-		standby.run("topic delete "+changelog+" --purge", 0, "")
+		standby.run("topic delete "+changelog+" --purge --execute", 0, "")
 		standby.awaitCommitted("app", 2)
 		standby.awaitStatus(0, `\nt +copying`)
 	})

@@ -137,14 +137,14 @@ var queueMoves = map[string]queueMove{
 	"restore of the topic":   restoreElsewhere("jobs"),
 	"offsets only": func(q *queueSite) *queueSite {
 		q.run("backup --execute", 0, ``)
-		q.run("share delete workers", 0, ``)
+		q.run("share delete workers --execute", 0, ``)
 		q.run("restore --offsets-only --group workers --execute", 0, `restored`)
 		return queueIn(q.commands)
 	},
 	"replace until": func(q *queueSite) *queueSite {
 		q.run("backup --execute", 0, ``)
 		good := later()
-		q.run("share delete workers", 0, ``)
+		q.run("share delete workers --execute", 0, ``)
 		q.run("share create workers jobs --from latest", 0, ``)
 		q.produce("z")
 		q.run("backup --execute", 0, ``)
@@ -167,7 +167,7 @@ var queuePromises = map[string]struct {
 	}, func(q *queueSite) {
 		q.wantLag(2)
 		q.answer(kgo.AckAccept, 1, 2)
-		q.share("reset workers --to earliest")
+		q.share("reset workers --to earliest --execute")
 		q.take("y", 0, 1, 2)
 	}},
 	"long jobs": {"--job-timeout 2h", func(q *queueSite) { q.produce("a") }, func(q *queueSite) {
@@ -346,7 +346,7 @@ func TestRestoreOfDeadLettersIncludesTheirNotes(t *testing.T) {
 func TestRestoreUntilGivesANewQueueItsSettings(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
 		q := startQueueSite(t, "")
-		q.run("share delete workers", 0, ``)
+		q.run("share delete workers --execute", 0, ``)
 		q.run("backup --execute", 0, ``)
 		q.run("share create workers jobs --delay 1m "+withLetters, 0, ``)
 		q.produce("a")
@@ -363,7 +363,7 @@ func TestBackupSavesNoQueueWithoutItsSettings(t *testing.T) {
 		q.produce("a")
 		q.run("topic create other", 0, ``)
 		q.run("backup --execute", 0, ``)
-		q.run("share delete workers", 0, ``)
+		q.run("share delete workers --execute", 0, ``)
 		q.run("backup other --execute", 0, ``) // it takes jobs and its offsets from the first run
 		q.run("restore --offsets-only --execute", 0, `restored.*This is run 2-`)
 		wantJobAfterAMinute(q)
@@ -382,7 +382,7 @@ func TestRestoreOfOffsetsAndTheSettingsOfAQueue(t *testing.T) {
 		q.run(restore+"--replace --execute", 0, ``)
 		q.run("config show group workers", 0, `deliver.at.enable +true.*delay.ms +60000\s`)
 
-		q.run("share delete workers", 0, ``)
+		q.run("share delete workers --execute", 0, ``)
 		q.run("topic delete dlq.jobs", 0, ``)
 		q.run(restore+"--execute", 0, `'gregor restore dlq.jobs' brings it back`)
 
@@ -420,7 +420,7 @@ func TestBackupOfAQueueThatIsCreatedBeforeAnyRequest(t *testing.T) {
 			}
 		}
 		for n := int64(1); remaining.Swap(n) <= 0; n++ {
-			q.run("share delete workers", 0, ``)
+			q.run("share delete workers --execute", 0, ``)
 			if out, err := q.commands.try(q.Ctx, "restore --offsets-only"); err == nil && !strings.Contains(out, "deliver.at.enable=true") {
 				t.Fatalf("created before request %d, the queue has offsets, but no settings:\n%s", n-1, out)
 			}

@@ -171,7 +171,7 @@ func TestClaimAndAdministration(t *testing.T) {
 		},
 		"topic deleted": func(c *onceCluster, commit func()) {
 			topicCommand(c.Rig, "delete jobs", true, "")
-			topicCommand(c.Rig, "delete jobs --purge", true, "")
+			topicCommand(c.Rig, "delete jobs --purge --execute", true, "")
 			commit()
 			c.wantRefused("5")
 		},

@@ -57,7 +57,7 @@ func TestQueueStartsAgainBehindAWaitingJob(t *testing.T) {
 		c.produceAt("a", msIn(time.Hour))
 		c.produce("bc")
 		c.finish(time.Second, 1, 2)
-		for _, command := range []string{"delete workers", "reset workers --to earliest"} {
+		for _, command := range []string{"delete workers --execute", "reset workers --to earliest --execute"} {
 			c.leave("x")
 			c.share(command)
 			c.share("create workers jobs --scheduled --from earliest")

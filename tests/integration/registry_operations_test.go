@@ -208,6 +208,6 @@ func TestRegistryDeletionNamesTheReferrers(t *testing.T) {
 			POST /subjects/orders/versions {"schema":«["M"]»,"references":[{"name":"M","subject":"money","version":1}]} → 200 …`)
 		c.fails(cli.SchemaCommand(), "delete money", "First delete version 1 of orders$")
 		c.expect("DELETE /subjects/orders → 200 [1]")
-		c.fails(cli.SchemaCommand(), "delete money --version 1 --permanent", "version 1 of money is only soft.*First delete version 1 of orders permanently$")
+		c.fails(cli.SchemaCommand(), "delete money --version 1 --permanent --execute", "version 1 of money is only soft.*First delete version 1 of orders permanently$")
 	})
 }

@@ -69,9 +69,9 @@ func TestPurgeNeverGuessesAmongTopicsOfOneName(t *testing.T) {
 			if deleted {
 				c.run("delete t", "")
 			}
-			c.refused("delete t --purge", "2 topics have or had this name.*"+id)
-			c.run("delete t --purge --id "+id, "deleted")
-			c.refused("delete t --purge --id "+id, "no topic of this name has the id")
+			c.refused("delete t --purge --execute", "2 topics have or had this name.*"+id)
+			c.run("delete t --purge --execute --id "+id, "deleted")
+			c.refused("delete t --purge --execute --id "+id, "no topic of this name has the id")
 		}
 		c.run("undelete t --execute", "undeleted")
 		c.expect("t", "0a 1!")
@@ -112,7 +112,7 @@ func TestUndeletableTopicsCountAsFreeSpace(t *testing.T) {
 		c.run("undelete t --execute", "undeleted")
 		awaitUsed(10)
 		c.run("delete t", "")
-		c.run("delete t --purge", "")
+		c.run("delete t --purge --execute", "")
 		c.awaitFolders(1, "-delete", 0)
 		awaitUsed(5)
 	})
@@ -155,7 +155,7 @@ func TestUndeleteAfterABrokerLostItsListOfDeletedReplicas(t *testing.T) {
 			return errors.Join(fsys.Remove(dir+"/gregor-deleted-replicas"), fsys.Remove(dir+"/"+nameless+"/partition.metadata"))
 		}))
 		c.Restart(1)
-		c.run("delete purged --purge", "")
+		c.run("delete purged --purge --execute", "")
 		c.awaitFolders(1, "-delete", 2)
 		c.awaitFolders(1, "-stray", 1)
 		c.Restart(1)

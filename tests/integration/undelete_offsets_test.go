@@ -188,7 +188,7 @@ func TestOffsetsBelongToOneOfTheTopicsWithAName(t *testing.T) {
 
 		c.run("delete t", "")
 		c.awaitCommitted("g", "new=2m")
-		c.run("delete t --purge", "")
+		c.run("delete t --purge --execute", "")
 		c.awaitCompacted("", keptOffsetRecord)
 	})
 }

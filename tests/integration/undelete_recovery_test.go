@@ -48,7 +48,7 @@ func TestRecoveryFromACopyThatLacksDeletions(t *testing.T) {
 			c.expect(name, "0a 1b 2!")
 		}
 		c.wantCommitted("g", "double=1m")
-		c.run("delete twice --purge", "") // gives up only the first deletion
+		c.run("delete twice --purge --execute", "") // gives up only the first deletion
 		time.Sleep(5 * time.Second)
 		c.Restart(1, 2)
 		time.Sleep(5 * time.Second)

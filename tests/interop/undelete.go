@@ -102,7 +102,7 @@ func deletedTopicsInSnapshots(t *c, release string) {
 	refused("topic undelete waits --execute", "the active controller is Apache Kafka")
 	refused("config set topic many gregor.deletion.protection=true", "INVALID_CONFIG")
 	t.mustRun("config unset topic returned gregor.deletion.protection")
-	t.mustRun("topic delete many --purge")
+	t.mustRun("topic delete many --purge --execute")
 	k.wantRecords("returned", 10)
 	restartAs(t.ours)
 	// A node replays its log, which has the description, unless it knows at once that the snapshot is committed.

@@ -2,7 +2,9 @@ package admin
 
 import (
 	"context"
+	"fmt"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/protocol/extensions"
@@ -39,7 +41,33 @@ func DescribeTopicsWithOperations(ctx context.Context, to kmsg.Requestor, names 
 }
 
 // MayRead is false only if the broker has said that the user lacks READ on the topic.
-func (ts Topics) MayRead(topic string) bool {
+func (ts Topics) MayRead(topic string) bool { return ts.May(kmsg.ACLOperationRead, topic) }
+
+// May is MayRead for any operation.
+func (ts Topics) May(op kmsg.ACLOperation, topic string) bool {
 	t := ts[topic]
-	return t == nil || t.AuthorizedOperations <= 0 || extensions.Operations(t.AuthorizedOperations).Has(kmsg.ACLOperationRead)
+	return t == nil || t.AuthorizedOperations <= 0 || extensions.Operations(t.AuthorizedOperations).Has(op)
+}
+
+// CheckGroupRights returns the error of a request for which the user lacks one of these operations on a group. It
+// returns nil if the broker does not report the permissions.
+func CheckGroupRights(ctx context.Context, broker kmsg.Requestor, group string, needed ...kmsg.ACLOperation) error {
+	access, _ := OwnAccess(ctx, broker, extensions.AccessRequest{Type: kmsg.ACLResourceTypeGroup, Names: []string{group}})
+	for _, op := range needed {
+		if access != nil && !access.Unrestricted && !access.Named[0].Has(op) {
+			return kerr.GroupAuthorizationFailed
+		}
+	}
+	return nil
+}
+
+// CheckMayRead returns the error of a request that needs READ on topics, if the user is known to lack it for one.
+func CheckMayRead(ctx context.Context, to kmsg.Requestor, names []string) error {
+	topics, _ := DescribeTopicsWithOperations(ctx, to, names)
+	for _, name := range names {
+		if !topics.MayRead(name) {
+			return fmt.Errorf("topic %s: %w", name, kerr.TopicAuthorizationFailed)
+		}
+	}
+	return nil
 }

@@ -1,10 +1,11 @@
 // Package apply makes a cluster follow a file of topics, queues, users, ACLs and quotas. It is an ordinary client, and
 // stores no state. Package spec parses the file, package plan decides, and this package is their shell.
 //
-//	files       reads files, folders and passwords
-//	state       reads the cluster
-//	passwords   compares and sets passwords
-//	requests    validates and sends the changes
+//	files          reads files, folders and passwords
+//	state          reads the cluster
+//	consequences   adds what the changes would delete or reorder
+//	passwords      compares and sets passwords
+//	requests       validates and sends the changes
 package apply
 
 import (
@@ -52,6 +53,7 @@ func (r *Run) Plan(ctx context.Context, f *spec.File) (*plan.Plan, error) {
 	if s.wasDenied {
 		p.Warnings = append(p.Warnings, "the cluster has not validated all changes, because this user may not make them")
 	}
+	r.addConsequences(ctx, p, state)
 	return p, errors.Join(s.problems.Err(), r.checkClusterRights(ctx, p))
 }
 

@@ -206,7 +206,7 @@ func TestSickClusterCanBeChanged(t *testing.T) {
 	s.Stop(3)
 	_, err := s.Admin.AlterPartitionAssignments(s.Ctx, kadm.AlterPartitionAssignmentsReq{"moving": {0: {3}}})
 	s.Must(err)
-	s.expect("Applied 1 change", "admin", "topics: [{name: moving, replicas: 1}, {name: leaderless, config: {retention.ms: 1h}}]", "--execute")
+	s.expect("Applied 1 change", "admin", "topics: [{name: moving, replicas: 1}, {name: leaderless, config: {retention.ms: 1h}}]", "--execute", "--confirm-deletion=leaderless")
 }
 
 func TestInternalTopicGetsSettingsAndIsNotExported(t *testing.T) {
@@ -358,8 +358,9 @@ func TestCheckSeesTheReplicasOfEveryPartition(t *testing.T) {
 func TestProtectedRecordsNeedAConfirmation(t *testing.T) {
 	s := start(t, 1)
 	s.expect("Applied", "admin", "topics: [{name: a}, {name: b}]", "--execute", "--protect-records")
+	s.Must(s.Client.ProduceSync(s.Ctx, &kgo.Record{Topic: "a"}, &kgo.Record{Topic: "b"}).FirstErr())
 	const file = "topics: [{name: a, config: {retention.ms: 1h}}, {name: b, config: {retention.ms: 1h}}]"
-	s.expect("add --confirm-deletion b", "admin", file, "--execute", "--protect-records", "--confirm-deletion=a")
+	s.expect("add --confirm-deletion b", "admin", file, "--execute", "--confirm-deletion=a")
 	s.expect("Applied 2 changes", "admin", file, "--execute", "--protect-records", "--confirm-deletion=a, b")
 	s.expect("Planned 2 changes", "admin", "topics: [{name: a}, {name: b}]", "--prune=settings", "--scope=a, b")
 }
@@ -404,5 +405,5 @@ func TestTenThousandTopicsTakeFewRequests(t *testing.T) {
 	for _, topic := range f.Topics {
 		topic.Config["retention.ms"] = "1h"
 	}
-	planAndExecute(10_000, 30)
+	planAndExecute(10_000, 55) // the consequences need the settings again
 }

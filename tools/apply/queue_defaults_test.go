@@ -166,7 +166,7 @@ func TestRunningWorkerThatHasSkippedJobsIsReported(t *testing.T) {
 	s.expect("No changes", "admin", file, "--check")
 	s.expectOf("admin", cli.ConfigCommand(), "show group q", "jobs.dlq.q")
 	worker.Close()
-	s.command("share reset q jobs --to earliest")
+	s.command("share reset q jobs --to earliest --execute")
 	if jobs := s.NewClient(kgo.ShareGroup("q"), kgo.ConsumeTopics("jobs")).PollFetches(s.Ctx).Records(); len(jobs) != 1 {
 		t.Errorf("after the reset, a worker gets %v", jobs)
 	}

@@ -62,6 +62,7 @@ type applyFlags struct {
 
 	protectsRecords bool
 	confirmed       []string
+	reordered       []string
 }
 
 // ApplyCommand returns gregor apply.
@@ -79,10 +80,10 @@ func ApplyCommand() *cobra.Command {
 	command.Previews(cmd, "make the changes")
 	cmd.Flags().BoolVar(&f.check, "check", false, "exit with 3 if the cluster differs from the files")
 	cmd.Flags().BoolVar(&f.keepsLayout, "keep-layout", false, "only warn of a topic that has more partitions or another replication factor")
-	cmd.Flags().BoolVar(&f.protectsRecords, "protect-records", false,
-		"make --execute change nothing if a change can delete records, unless --confirm-deletion names it")
-	cmd.Flags().StringSliceVar(&f.confirmed, "confirm-deletion", nil,
-		"`names` of the topics and queues whose changes may delete records despite --protect-records, comma separated")
+	cmd.Flags().BoolVar(&f.protectsRecords, "protect-records", true,
+		"change nothing if a change can delete records or break the order of a queue, unless it is confirmed")
+	cmd.Flags().StringSliceVar(&f.confirmed, "confirm-deletion", nil, "`names` of the topics and queues whose changes may delete records, comma separated")
+	cmd.Flags().StringSliceVar(&f.reordered, "confirm-reordering", nil, confirmReorderingHelp)
 	cmd.Flags().StringSliceVar(&f.prune, "prune", nil, "`kinds` to remove unless they are declared: users, acls, quotas or settings, comma separated")
 	cmd.Flags().StringSliceVar(&f.scope, "scope", nil, "`prefixes` of the names that --prune may remove, comma separated, or '*' for all")
 	return cmd
@@ -93,9 +94,6 @@ func (f *applyFlags) validate(cmd *cobra.Command) error {
 		for i := range list {
 			list[i] = strings.TrimSpace(list[i])
 		}
-	}
-	if len(f.confirmed) > 0 && !f.protectsRecords {
-		return human.Usage("--confirm-deletion has no effect alone: add --protect-records")
 	}
 	for _, kind := range f.prune {
 		if !slices.Contains([]string{plan.Users, plan.ACLs, plan.Quotas, plan.Settings}, kind) {
@@ -169,11 +167,6 @@ func (f *applyFlags) caller() string {
 
 func (f *applyFlags) printPlan(cmd *cobra.Command, p *plan.Plan) error {
 	command.Warn(cmd, slices.Compact(slices.Clone(p.Warnings))...)
-	var grown []string
-	for _, t := range p.GrownTopics {
-		grown = append(grown, t.Name)
-	}
-	warnOfOrderedGroups(cmd, &f.cluster, grown)
 	if f.cluster.JSON() {
 		return command.JSON(cmd.OutOrStdout(), p.Changes)
 	}
@@ -181,7 +174,9 @@ func (f *applyFlags) printPlan(cmd *cobra.Command, p *plan.Plan) error {
 	for _, c := range p.Changes {
 		fmt.Fprintln(out, c)
 	}
-	return out.Flush()
+	err := out.Flush()
+	printConsequences(cmd, p.Consequences())
+	return err
 }
 
 func (f *applyFlags) finish(cmd *cobra.Command, r *apply.Run, p *plan.Plan) error {
@@ -189,8 +184,6 @@ func (f *applyFlags) finish(cmd *cobra.Command, r *apply.Run, p *plan.Plan) erro
 	if slices.ContainsFunc(p.Changes, func(c plan.Change) bool { return c.DeletesRecords }) {
 		count += " (the marked ones can delete records)"
 	}
-	isConfirmed := func(name string) bool { return slices.Contains(f.confirmed, name) }
-	unconfirmed := slices.DeleteFunc(p.DeletingNames(), isConfirmed)
 	switch {
 	case f.check && p.Postponed != nil:
 		return child.StatusError{Status: driftStatus, Err: p.Postponed}
@@ -204,10 +197,10 @@ func (f *applyFlags) finish(cmd *cobra.Command, r *apply.Run, p *plan.Plan) erro
 		return child.StatusError{Status: driftStatus, Err: fmt.Errorf("the cluster differs by %s", count)}
 	case r.DryRun:
 		printNotes(cmd, "Planned "+count+". Nothing was changed: add --execute.")
-	case f.protectsRecords && len(unconfirmed) > 0:
-		return fmt.Errorf("nothing was changed, because the marked changes can delete records: "+
-			"correct the file, or add --confirm-deletion %s", human.Text(strings.Join(unconfirmed, ",")))
 	default:
+		if err := f.checkConfirmations(p); err != nil {
+			return err
+		}
 		if err := f.cluster.NameCluster(cmd.Context(), cmd, r.Client); err != nil {
 			return f.cluster.Error(err)
 		}
@@ -220,6 +213,18 @@ func (f *applyFlags) finish(cmd *cobra.Command, r *apply.Run, p *plan.Plan) erro
 		printNotes(cmd, "Applied "+count+".")
 	}
 	return p.Postponed
+}
+
+func (f *applyFlags) checkConfirmations(p *plan.Plan) (err error) {
+	if !f.protectsRecords {
+		return nil
+	}
+	isConfirmed := func(name string) bool { return slices.Contains(f.confirmed, name) }
+	if names := slices.DeleteFunc(p.DeletingNames(), isConfirmed); len(names) > 0 {
+		err = fmt.Errorf("nothing was changed, because the marked changes can delete records: "+
+			"correct the file, or add --confirm-deletion %s", human.Text(strings.Join(names, ",")))
+	}
+	return errors.Join(err, checkReorderings(p.Consequences(), f.reordered))
 }
 
 // ExportCommand returns gregor export.

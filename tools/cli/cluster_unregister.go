@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor/tools/admin/cluster"
+	"github.com/gregorbroker/gregor/tools/admin/consequence"
 	"github.com/gregorbroker/gregor/tools/cli/command"
 )
 
@@ -20,20 +21,20 @@ func newClusterUnregisterCommand(o *Options) *cobra.Command {
 		Args:    command.Named("name the broker: gregor cluster unregister ID"),
 		Example: "  gregor cluster unregister 4 -b broker:9092",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			question := ""
-			if force {
-				question = "Remove broker " + strings.Join(args, ", ") + ", and lose the records that exist only there?"
-			}
-			return unregisterEach(cmd, o, args, "broker", question, func(ctx context.Context, cl *kgo.Client, id int32) error {
-				if !force {
-					if err := cluster.CheckRemovable(ctx, cl, id); err != nil {
-						return err
-					}
+			return unregisterEach(cmd, o, args, "broker", func(ctx context.Context, cl *kgo.Client, id int32, dryRun bool) (consequence.List, error) {
+				switch {
+				case force && dryRun:
+					return cluster.PreviewForcedRemoval(ctx, cl, id)
+				case force:
+					return nil, cluster.Unregister(ctx, cl, id)
 				}
-				if command.DryRun(cmd) {
-					return cluster.CheckRegistered(ctx, cl, id)
+				if err := cluster.CheckRemovable(ctx, cl, id); err != nil {
+					return nil, err
 				}
-				return cluster.Unregister(ctx, cl, id)
+				if dryRun {
+					return nil, cluster.CheckRegistered(ctx, cl, id)
+				}
+				return nil, cluster.Unregister(ctx, cl, id)
 			})
 		},
 	}
@@ -47,17 +48,18 @@ func newClusterUnregisterControllerCommand(o *Options) *cobra.Command {
 		Args:    command.Named("name the controller: gregor cluster unregister-controller ID"),
 		Example: "  gregor cluster unregister-controller 4 -b broker:9092",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return unregisterEach(cmd, o, args, "controller", "", func(ctx context.Context, cl *kgo.Client, id int32) error {
-				if command.DryRun(cmd) {
-					return nil // brokers do not list the registered controllers
+			return unregisterEach(cmd, o, args, "controller", func(ctx context.Context, cl *kgo.Client, id int32, dryRun bool) (consequence.List, error) {
+				if dryRun {
+					return nil, nil // brokers do not list the registered controllers
 				}
-				return cluster.UnregisterController(ctx, cl, id)
+				return nil, cluster.UnregisterController(ctx, cl, id)
 			})
 		},
 	})
 }
 
-func unregisterEach(cmd *cobra.Command, o *Options, args []string, kind, question string, unregister func(context.Context, *kgo.Client, int32) error) error {
+func unregisterEach(cmd *cobra.Command, o *Options, args []string, kind string,
+	unregister func(ctx context.Context, cl *kgo.Client, id int32, dryRun bool) (consequence.List, error)) error {
 	ids := map[string]int32{}
 	for _, text := range args {
 		var err error
@@ -65,19 +67,24 @@ func unregisterEach(cmd *cobra.Command, o *Options, args []string, kind, questio
 			return err
 		}
 	}
-	each := forEachName(args, func(ctx context.Context, cl *kgo.Client, text string) (cluster.Unregistered, error) {
-		if err := unregister(ctx, cl, ids[text]); err != nil {
-			return cluster.Unregistered{}, fmt.Errorf("%s %s: %w", kind, text, err)
-		}
-		return cluster.Unregistered{ID: ids[text], Kind: kind}, nil
-	})
+	run := func(ctx context.Context, cl *kgo.Client, dryRun bool) ([]cluster.Unregistered, error) {
+		return forEachName(args, func(ctx context.Context, cl *kgo.Client, text string) (cluster.Unregistered, error) {
+			list, err := unregister(ctx, cl, ids[text], dryRun)
+			if err != nil {
+				err = fmt.Errorf("%s %s: %w", kind, text, err)
+			}
+			return cluster.Unregistered{ID: ids[text], Kind: kind, Consequences: list}, err
+		})(ctx, cl)
+	}
+	change := previewed[cluster.Unregistered]{question: "Remove " + kind + " " + strings.Join(args, ", ") + "?", asksOnlyIfFinal: true,
+		run: run, consequences: func(u cluster.Unregistered) consequence.List { return u.Consequences }}
 	result := "is no longer registered"
 	if command.DryRun(cmd) {
 		if result = "would be unregistered"; kind == "controller" {
 			result += ", if it is registered and the quorum allows it"
 		}
 	}
-	return Show(cmd, o, destructive(cmd, o, question, each), func(t io.Writer, list []cluster.Unregistered) {
+	return Show(cmd, o, change.guarded(cmd, o), func(t io.Writer, list []cluster.Unregistered) {
 		for _, u := range list {
 			fmt.Fprintf(t, "%s %d %s\n", u.Kind, u.ID, result)
 		}

@@ -13,6 +13,8 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/tools/admin/config"
+	"github.com/gregorbroker/gregor/tools/admin/consequence"
+	"github.com/gregorbroker/gregor/tools/admin/preview"
 	"github.com/gregorbroker/gregor/tools/cli/command"
 	"github.com/gregorbroker/gregor/tools/human"
 )
@@ -146,41 +148,32 @@ func warnOfUnknownConfigKey(cmd *cobra.Command, key string) {
 	fmt.Fprintf(cmd.ErrOrStderr(), "gregor: warning: %s is unknown, and may have no effect%s\n", human.Text(key), hint)
 }
 
-// questionBeforeConfigChange returns the question before a change, or "" if the change destroys nothing.
-func questionBeforeConfigChange(ctx context.Context, cl *kgo.Client, of config.Resource, set map[string]string, remove []string) string {
-	keys := config.DeletingKeys(ctx, cl, of, set, remove)
-	if len(keys) == 0 {
-		return ""
-	}
-	return "Change " + strings.Join(keys, ", ") + "? That can delete records."
-}
-
 func changeConfigs(cmd *cobra.Command, o *Options, of config.Resource, set map[string]string, remove []string) error {
-	dryRun := command.DryRun(cmd)
 	if of.Kind == config.Kinds["topic"] {
 		WarnOfInternalTopics(cmd, of.Name)
 	}
-	ask := func(ctx context.Context, cl *kgo.Client) (out []config.Changed, _ error) {
-		question := ""
-		if command.Asks(cmd) {
-			question = questionBeforeConfigChange(ctx, cl, of, set, remove)
-		}
-		if err := o.Confirm(ctx, cmd, cl, question); err != nil {
-			return nil, err
-		}
-		if err := config.Alter(ctx, cl, of, set, remove, dryRun); err != nil {
-			return nil, configError(of, err)
-		}
+	edit := config.Edit{Resource: of, Set: set, Remove: remove}
+	run := func(ctx context.Context, cl *kgo.Client, dryRun bool) (out []config.Changed, err error) {
 		for _, key := range slices.Sorted(maps.Keys(set)) {
 			out = append(out, config.Changed{Key: key, Result: human.Result(dryRun, "set")})
 		}
 		for _, key := range remove {
 			out = append(out, config.Changed{Key: key, Result: human.Result(dryRun, "unset")})
 		}
+		if dryRun {
+			out[0].Consequences, err = preview.Edit(ctx, cl, edit)
+		} else {
+			err = config.Change(ctx, cl, of, set, remove)
+		}
+		if err != nil {
+			return nil, configError(of, err)
+		}
 		return out, nil
 	}
-	return Show(cmd, o, ask, func(t io.Writer, list []config.Changed) {
-		fmt.Fprintln(t, human.Count(len(list), "configuration", "configurations"), human.Result(dryRun, "changed"))
+	change := previewed[config.Changed]{question: "Change " + strings.Join(edit.Keys(), ", ") + "?", asksOnlyIfFinal: true,
+		run: run, consequences: func(c config.Changed) consequence.List { return c.Consequences }}
+	return Show(cmd, o, change.guarded(cmd, o), func(t io.Writer, list []config.Changed) {
+		fmt.Fprintln(t, human.Count(len(list), "configuration", "configurations"), human.Result(command.DryRun(cmd), "changed"))
 	})
 }
 

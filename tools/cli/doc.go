@@ -8,6 +8,7 @@
 //	registry, login_name            the schema registry and the user of that connection
 //	embedded                        runs a command with the connection of the console or of a test
 //	confirm                         names the cluster, and asks before a change
+//	consequences                    prints what a change would lose, and requires a yes or --execute for that
 //	show                            prints results as a table or as JSON
 //	fixes, permissions              add the fix to an error, such as the missing ACL
 //	complete, repeated_flags        shell completion, and flags that may be given several times

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -10,7 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor/tools/admin"
+	"github.com/gregorbroker/gregor/tools/admin/consequence"
 	"github.com/gregorbroker/gregor/tools/admin/group"
+	"github.com/gregorbroker/gregor/tools/admin/preview"
 	"github.com/gregorbroker/gregor/tools/cli/command"
 	"github.com/gregorbroker/gregor/tools/human"
 )
@@ -47,9 +50,18 @@ without state, if its local state directories are deleted too.`,
 			if err != nil {
 				return err
 			}
-			ask := func(ctx context.Context, cl *kgo.Client) ([]*group.Reset, error) { return f.Run(ctx, cl, args[0], t) }
-			f.Execute = !command.DryRun(cmd)
-			return Show(cmd, o, destructive(cmd, o, "", ask), printGroupResets)
+			run := func(ctx context.Context, cl *kgo.Client, dryRun bool) ([]*group.Reset, error) {
+				f.Execute = !dryRun
+				resets, err := f.Run(ctx, cl, args[0], t)
+				if len(resets) == 0 || !dryRun {
+					return resets, err
+				}
+				ofTopics, refusal := preview.InternalTopics(ctx, cl, resets[0].InternalTopics)
+				resets[0].Consequences = append(resets[0].Consequences, ofTopics...)
+				return resets, errors.Join(err, refusal)
+			}
+			change := previewed[*group.Reset]{run: run, consequences: func(r *group.Reset) consequence.List { return r.Consequences }}
+			return Show(cmd, o, change.guarded(cmd, o), printGroupResets)
 		},
 	}
 	cmd.Flags().StringVar(&f.to, "to", "", "new `position`: "+admin.PositionHelp)

@@ -17,7 +17,7 @@ func newSchemaDeleteCommand(o *Options) *cobra.Command {
 		Use: "delete SUBJECT", Short: "Delete a subject, or one of its versions", Args: schemaArguments(1, 1),
 		Long: `The ids of deleted versions stay readable, so their records can still be decoded, unless --permanent is given.
 After a permanent deletion, only the same schema or an import gets that id again.`,
-		Example: "  gregor schema delete orders-value --version 3 -b broker:9092\n  gregor schema delete test-value --permanent",
+		Example: "  gregor schema delete orders-value --version 3 -b broker:9092\n  gregor schema delete test-value --permanent --execute",
 	})
 	version := cmd.Flags().String("version", "", "delete only the version with this `number`, or latest")
 	permanent := cmd.Flags().Bool("permanent", false, "also remove the schemas; records with their ids can then no longer be decoded")
@@ -31,7 +31,10 @@ After a permanent deletion, only the same schema or an import gets that id again
 		return showFromRegistry(cmd, o, func(ctx context.Context, r *schema.Registry) ([]*schema.Deletion, error) {
 			return asSingleResult(d, d.Run(ctx, r, func() error {
 				fmt.Fprintln(cmd.ErrOrStderr(), "Registry at", r.Address)
-				return command.Confirm(cmd, fmt.Sprintf("Delete %s%s?", d.Target(), d.Manner()))
+				if d.Permanent {
+					return command.Require(cmd, fmt.Sprintf("Delete %s permanently? Their records can then no longer be decoded.", d.Target()))
+				}
+				return command.Confirm(cmd, fmt.Sprintf("Delete %s?", d.Target()))
 			}))
 		},
 			func(out io.Writer, _ []*schema.Deletion) error {

@@ -1,14 +1,17 @@
 package cli
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"strconv"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/tools/admin/consequence"
 	"github.com/gregorbroker/gregor/tools/admin/share"
 	"github.com/gregorbroker/gregor/tools/cli/command"
 	"github.com/gregorbroker/gregor/tools/human"
@@ -17,7 +20,8 @@ import (
 func newShareSkipCommand(o *Options) *cobra.Command {
 	return newMoveJobCommand(o, extensions.SkipJob, "skipped", "Skip one job, such as a poison message, to unblock its key",
 		`Discards a job that 'gregor share jobs' lists, as if a member had rejected it. It becomes a dead
-letter if the group has a dead-letter topic. A member that has locked it may still work on it.
+letter if the group has a dead-letter topic; otherwise a script needs --execute. A member that has
+locked it may still work on it.
 The command can cancel about 10,000 scheduled jobs per partition. With an order, or with --delay
 alone, it reaches only the first 20,000 unfinished jobs. It refuses a job that a transaction has claimed.
 The user needs Read on the group and the topic. The audit log records the change.`)
@@ -50,14 +54,19 @@ func newMoveJobCommand(o *Options, action, result, short, long string) *cobra.Co
 			}
 			m := share.MovedJob{Group: args[0], JobChange: extensions.JobChange{Topic: args[1], Partition: int32(partition), Offset: ids.Offset(offset), Action: action}}
 			job := human.Text(m.Topic) + fmt.Sprint("-", m.Partition)
-			run, is, question := m.Run, "is", ""
+			run := func(ctx context.Context, cl *kgo.Client, dryRun bool) ([]share.MovedJob, error) {
+				if dryRun {
+					return forEachName(args[:1], share.Named(m.Preview))(ctx, cl)
+				}
+				return forEachName(args[:1], share.Named(m.Run))(ctx, cl)
+			}
+			change := previewed[share.MovedJob]{question: fmt.Sprintf("Give up offset %d of %v?", m.Offset, job), asksOnlyIfFinal: action != extensions.SkipJob,
+				run: run, consequences: func(m share.MovedJob) consequence.List { return m.Consequences }}
+			is := "is"
 			if command.DryRun(cmd) {
-				run, is = m.Find, "would be"
+				is = "would be"
 			}
-			if action == extensions.SkipJob {
-				question = fmt.Sprintf("Give up offset %d of %v?", m.Offset, job)
-			}
-			return Show(cmd, o, destructive(cmd, o, question, forEachName(args[:1], share.Named(run))), func(t io.Writer, _ []share.MovedJob) {
+			return Show(cmd, o, change.guarded(cmd, o), func(t io.Writer, _ []share.MovedJob) {
 				fmt.Fprintf(t, "%s: offset %d of %v %s %s\n", human.Text(m.Group), m.Offset, job, is, result)
 			})
 		},

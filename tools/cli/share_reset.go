@@ -1,13 +1,16 @@
 package cli
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"slices"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor/tools/admin"
+	"github.com/gregorbroker/gregor/tools/admin/consequence"
 	"github.com/gregorbroker/gregor/tools/admin/group"
 	"github.com/gregorbroker/gregor/tools/admin/share"
 	"github.com/gregorbroker/gregor/tools/cli/command"
@@ -22,10 +25,10 @@ func newShareResetCommand(o *Options) *cobra.Command {
 		Use: "reset GROUP [TOPIC...] --to POSITION", Short: "Reset a share group's offsets",
 		Long: `Sets the start offsets of a share group without members, in all its topics or in the named ones.
 Records from there on are delivered again, also finished ones, and their delivery counts begin at 0.
-Dead letters that are not written yet are dropped.`,
+Dead letters that are not written yet are dropped. It needs a yes at a terminal, or --execute.`,
 		Example: `  gregor share reset senders --to earliest --dry-run -b broker:9092
-  gregor share reset senders --to 2026-01-31T12:00:00Z
-  gregor share reset senders mails --partition 3 --to 1500`,
+  gregor share reset senders --to 2026-01-31T12:00:00Z --execute
+  gregor share reset senders mails --partition 3 --to 1500 --execute`,
 		Args: command.Named("name a share group: gregor share reset GROUP --to POSITION ('gregor share list' shows them)"),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			switch r.Topics = args[1:]; {
@@ -43,9 +46,19 @@ Dead letters that are not written yet are dropped.`,
 				r.Topics = append(r.Topics, tp.Topic)
 			}
 			r.Topics = slices.Compact(slices.Sorted(slices.Values(r.Topics)))
-			ask := forEachName(args[:1], share.Named(r.Run))
-			r.DryRun = command.DryRun(cmd)
-			return Show(cmd, o, destructive(cmd, o, "Discard the progress of "+args[0]+", and set new offsets?", ask), printShareResets)
+			run := func(ctx context.Context, cl *kgo.Client, dryRun bool) ([]*share.Reset, error) {
+				r.DryRun = dryRun
+				resets, err := forEachName(args[:1], share.Named(r.Run))(ctx, cl)
+				if err != nil && !command.DryRun(cmd) { // no question about a reset that would fail
+					return nil, err
+				}
+				if len(resets) > 0 {
+					r.Exact = resets[0].Offsets() // the yes is for these offsets, wherever the position is by then
+				}
+				return resets, err
+			}
+			change := previewed[*share.Reset]{question: "Reset " + args[0] + "?", run: run, consequences: func(r *share.Reset) consequence.List { return r.Consequences }}
+			return Show(cmd, o, change.guarded(cmd, o), printShareResets)
 		},
 	}
 	cmd.Flags().StringVar(&to, "to", "", "new `position`: "+admin.PositionHelp)
@@ -58,7 +71,7 @@ func printShareResets(t io.Writer, list []*share.Reset) {
 	for _, r := range list {
 		fmt.Fprintln(t, "TOPIC\tPARTITION\tPREVIOUS\tSTART\tEND")
 		for _, s := range r.Partitions {
-			fmt.Fprintf(t, "%s\t%d\t%s\t%d\t%d\n", s.Topic, s.Partition, human.Dash(s.Previous), s.Start, s.End)
+			fmt.Fprintf(t, "%s\t%d\t%s\t%d\t%d\n", s.Topic, s.Partition, human.Dash(s.Previous), s.Start.Start, s.End)
 		}
 		done := "reset"
 		if r.DryRun {

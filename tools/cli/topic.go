@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregorbroker/gregor/tools/admin"
+	"github.com/gregorbroker/gregor/tools/admin/consequence"
 	"github.com/gregorbroker/gregor/tools/admin/dial"
 	"github.com/gregorbroker/gregor/tools/admin/topic"
 	"github.com/gregorbroker/gregor/tools/cli/command"
@@ -78,71 +78,30 @@ func TopicCommandWith(targets map[string]dial.Connection) *cobra.Command {
 	return cmd
 }
 
-func newTopicGrowCommand(o *Options, named cobra.PositionalArgs, complete cobra.CompletionFunc) *cobra.Command {
-	var to int
-	cmd := &cobra.Command{
-		Use: "add-partitions TOPIC... --to NUMBER", Short: "Increase the partition count; keys may then map to different partitions", Args: named,
-		Example: "  gregor topic add-partitions orders --to 24 -b broker:9092", ValidArgsFunction: complete,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if to < 1 {
-				return human.Usage("specify the new partition count with --to")
-			}
-			var grown []string
-			defer func() { warnOfOrderedGroups(cmd, o, grown) }()
-			has, question := "has", ""
-			if command.DryRun(cmd) {
-				has = "would have"
-			}
-			if WarnOfInternalTopics(cmd, args...) {
-				question = "Add partitions to an internal topic?"
-			}
-			return eachTopic(cmd, o, args, question, func(ctx context.Context, cl *kgo.Client, name string) (string, error) {
-				err := topic.Grow(ctx, cl, name, int32(to), topic.How{ValidateOnly: command.DryRun(cmd)})
-				if err == nil {
-					grown = append(grown, name)
-				}
-				return fmt.Sprintf("%s %d partitions", has, to), err
-			})
-		},
-	}
-	cmd.Flags().IntVar(&to, "to", 0, "new total `number` of partitions")
-	return command.Acts(cmd)
+// TopicResult is the result of a command that changes topics. Its JSON names must not change, because scripts use them.
+type TopicResult struct {
+	Result       string           `json:"result"`
+	Topic        string           `json:"topic"`
+	Consequences consequence.List `json:"consequences,omitempty"` // only in a dry run
 }
 
-// topicChange changes the named topic, and returns the result that is printed.
-type topicChange func(context.Context, *kgo.Client, string) (string, error)
+func (r TopicResult) consequences() consequence.List { return r.Consequences }
 
-// eachTopic changes topics one after another, and prints the result of each. It goes on after an error.
-func eachTopic(cmd *cobra.Command, o *Options, names []string, question string, change topicChange) error {
-	return o.Run(func(cl *kgo.Client) error { return changeTopics(cmd, o, cl, names, question, change) })
-}
-
-// changeTopics is eachTopic for a caller that has a client.
-func changeTopics(cmd *cobra.Command, o *Options, cl *kgo.Client, names []string, question string, change topicChange) error {
-	if question != "" {
-		if err := o.Confirm(cmd.Context(), cmd, cl, question); err != nil {
-			return err
-		}
-	}
-	last := map[string]string{} // the last topic with each result
-	_, err := forEachName(names, func(ctx context.Context, cl *kgo.Client, name string) (_ any, err error) {
-		done, err := change(ctx, cl, name)
+// forEachTopic changes topics one after another, and goes on after an error.
+func forEachTopic(ctx context.Context, cl *kgo.Client, names []string, change func(name string) (TopicResult, error)) ([]TopicResult, error) {
+	return forEachName(names, func(_ context.Context, _ *kgo.Client, name string) (TopicResult, error) {
+		result, err := change(name)
 		if err != nil {
-			return nil, fmt.Errorf("topic %s: %w", name, err)
+			err = fmt.Errorf("topic %s: %w", name, err)
 		}
-		last[done] = name
-		if o.JSON() {
-			return nil, command.JSON(cmd.OutOrStdout(), []map[string]string{{"topic": name, "result": done}})
-		}
-		_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s: %s\n", name, done)
-		return nil, err
-	})(cmd.Context(), cl)
-	if name := last[topic.ResultCreated]; name != "" {
-		admin.AwaitTopic(cmd.Context(), cl, name) // brokers learn of topics in the order of their creation
-	} else if name := last[topic.ResultDeleted]; name != "" && !cmd.Flags().Changed("purge") {
-		admin.AwaitDeletion(cmd.Context(), cl, name) // so that the next command finds it among the deleted topics
+		return result, err
+	})(ctx, cl)
+}
+
+func printTopicResults(t io.Writer, list []TopicResult) {
+	for _, r := range list {
+		fmt.Fprintf(t, "%s: %s\n", r.Topic, r.Result)
 	}
-	return err
 }
 
 func printDeletedTopics(t io.Writer, list []topic.Deleted) {

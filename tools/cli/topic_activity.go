@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor/tools/admin/activity"
-	"github.com/gregorbroker/gregor/tools/admin/topic"
 	"github.com/gregorbroker/gregor/tools/human"
 )
 
@@ -89,15 +88,5 @@ func printUnused(t io.Writer, list []activity.Unused) {
 		}
 		fmt.Fprintf(t, "%s\t%d\t%s\t%s\t%s\n", human.Text(u.Topic.Topic), len(u.Partitions), sizeText(u.Bytes, u.IsPartial), quiet,
 			human.OrDash(human.Some(groups)))
-	}
-}
-
-// printTopicUsers names who would miss the topics. The deletion itself reports a topic that cannot be read.
-func printTopicUsers(cmd *cobra.Command, cl *kgo.Client, names []string) {
-	_, topics, _ := topic.Read(cmd.Context(), cl, names)
-	for i, a := range activity.Read(cmd.Context(), cl, topics) {
-		for _, line := range a.BeforeDeletion() {
-			printNotes(cmd, topics[i].Topic+": "+line)
-		}
 	}
 }

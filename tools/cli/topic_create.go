@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gregorbroker/gregor/tools/admin"
 	"github.com/gregorbroker/gregor/tools/admin/topic"
 	"github.com/gregorbroker/gregor/tools/cli/command"
 	"github.com/gregorbroker/gregor/tools/human"
@@ -36,17 +37,27 @@ describe it. It is not changed: a warning names each given flag from which it di
 				return human.Usage("--config %v", err)
 			}
 			how := topic.How{ValidateOnly: command.DryRun(cmd)}
-			return eachTopic(cmd, o, args, "", func(ctx context.Context, cl *kgo.Client, name string) (string, error) {
-				spec := topic.Spec(name, cmp.Or(partitions, -1), cmp.Or(replicas, -1), set)
-				_, err := topic.Create(ctx, cl, spec, how)
-				if !ifNotExists || !topic.ExistedBefore(ctx, cl, name, err) {
-					return human.Result(how.ValidateOnly, topic.ResultCreated), err
+			return Show(cmd, o, func(ctx context.Context, cl *kgo.Client) ([]TopicResult, error) {
+				last := ""
+				results, err := forEachTopic(ctx, cl, args, func(name string) (TopicResult, error) {
+					spec := topic.Spec(name, cmp.Or(partitions, -1), cmp.Or(replicas, -1), set)
+					_, err := topic.Create(ctx, cl, spec, how)
+					if err == nil && !how.ValidateOnly {
+						last = name
+					}
+					if !ifNotExists || !topic.ExistedBefore(ctx, cl, name, err) {
+						return TopicResult{Topic: name, Result: human.Result(how.ValidateOnly, topic.ResultCreated)}, err
+					}
+					for _, difference := range topic.Differences(ctx, cl, spec) {
+						fmt.Fprintf(cmd.ErrOrStderr(), "gregor: warning: topic %s: %s\n", name, human.Text(difference))
+					}
+					return TopicResult{Topic: name, Result: topic.ResultExists}, nil
+				})
+				if last != "" {
+					admin.AwaitTopic(ctx, cl, last) // brokers learn of topics in the order of their creation
 				}
-				for _, difference := range topic.Differences(ctx, cl, spec) {
-					fmt.Fprintf(cmd.ErrOrStderr(), "gregor: warning: topic %s: %s\n", name, human.Text(difference))
-				}
-				return topic.ResultExists, nil
-			})
+				return results, err
+			}, printTopicResults)
 		},
 	}
 	cmd.Flags().Int32Var(&partitions, "partitions", 0, "`number` of partitions (default: the broker's num.partitions)")

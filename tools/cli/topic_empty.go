@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor/tools/admin"
+	"github.com/gregorbroker/gregor/tools/admin/consequence"
 	"github.com/gregorbroker/gregor/tools/admin/topic"
 	"github.com/gregorbroker/gregor/tools/cli/command"
 	"github.com/gregorbroker/gregor/tools/human"
@@ -38,13 +39,15 @@ It refuses internal and protected topics, and those that are only compacted.`,
 			if err != nil {
 				return err
 			}
-			return Show(cmd, o, destructive(cmd, o, "", func(ctx context.Context, cl *kgo.Client) ([]topic.Emptied, error) {
+			run := func(ctx context.Context, cl *kgo.Client, dryRun bool) ([]topic.Emptied, error) {
 				plan, err := topic.PlanEmpty(ctx, cl, args[0], before, keptSince)
-				if err != nil || command.DryRun(cmd) {
+				if err != nil || dryRun {
 					return plan, err
 				}
 				return topic.Empty(ctx, cl, plan)
-			}), printEmptiedTopics)
+			}
+			change := previewed[topic.Emptied]{run: run, consequences: func(p topic.Emptied) consequence.List { return p.Consequences }}
+			return Show(cmd, o, change.guarded(cmd, o), printEmptiedTopics)
 		},
 	}
 	cmd.Flags().StringSliceVar(&texts, "before", nil, "keep the records from this `position` on: a time like 2026-01-31 or 7d, or an offset for each partition, comma separated")

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gregorbroker/gregor/tools/admin/consequence"
 	"github.com/gregorbroker/gregor/tools/admin/txn"
 	"github.com/gregorbroker/gregor/tools/cli/command"
 	"github.com/gregorbroker/gregor/tools/human"
@@ -25,8 +26,8 @@ left unchanged.
 With --hanging it aborts the hanging transactions of a producer, and fences nobody. Their
 records are then aborted in these partitions, even if the transaction was committed in others.
 --hanging needs ALTER on the cluster.`,
-		Example: `  gregor txn abort payments-7 -b broker:9092
-  gregor txn abort --hanging 1007`,
+		Example: `  gregor txn abort payments-7 --execute -b broker:9092
+  gregor txn abort --hanging 1007 --execute`,
 		RunE: func(cmd *cobra.Command, names []string) error {
 			if len(names)+len(producers) == 0 {
 				return human.Usage("name a transactional id: gregor txn abort ID ('gregor txn list' shows them)")
@@ -34,12 +35,14 @@ records are then aborted in these partitions, even if the transaction was commit
 			if cmd.Flags().Changed("started-ms") && (len(names) != 1 || startedMs <= 0) {
 				return human.Usage("--started-ms needs one transactional id, and the startedMs that 'gregor txn list -o json' shows for it")
 			}
-			ask := func(ctx context.Context, cl *kgo.Client) ([]txn.Aborted, error) {
-				hanging, err1 := txn.AbortProducers(ctx, cl, producers, command.DryRun(cmd))
-				open, err2 := txn.AbortIDs(ctx, cl, names, startedMs, command.DryRun(cmd))
+			run := func(ctx context.Context, cl *kgo.Client, dryRun bool) ([]txn.Aborted, error) {
+				hanging, err1 := txn.AbortProducers(ctx, cl, producers, dryRun)
+				open, err2 := txn.AbortIDs(ctx, cl, names, startedMs, dryRun)
 				return append(hanging, open...), errors.Join(err1, err2)
 			}
-			return Show(cmd, o, destructive(cmd, o, "Abort the transactions, and discard their records?", ask), printAbortedTransactions)
+			const question = "Abort the transactions, and discard their records?"
+			change := previewed[txn.Aborted]{question: question, isAlwaysFinal: true, run: run, consequences: func(a txn.Aborted) consequence.List { return a.Consequences }}
+			return Show(cmd, o, change.guarded(cmd, o), printAbortedTransactions)
 		},
 	}
 	cmd.Flags().Int64SliceVar(&producers, "hanging", nil, "`ids` of producers whose hanging transactions are aborted, comma separated")

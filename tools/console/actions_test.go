@@ -75,7 +75,7 @@ func TestEmptyingKeepsLaterRecords(t *testing.T) {
 		{Name: "compacted", Configs: map[string]string{"cleanup.policy": "compact"}}, {Name: "protected", Configs: map[string]string{"gregor.deletion.protection": "true"}}}}, "")
 	b := open(t, c, "")
 	writeRecords(t, cl, "t", numberedRecords(3, 2)...)
-	preview := b.get("/topics/t").click("Empty topic").has("deletes 3 records", "gregor topic empty t --before 2,1 --execute")
+	preview := b.get("/topics/t").click("Empty topic").has("loses 3 records", "gregor topic empty t --before 2,1 --execute")
 	writeRecords(t, cl, "t", kgo.StringRecord("later"))
 	preview.submit().has("Nothing was changed")
 	b.get("/topics/t").has("Records 4")
@@ -98,7 +98,7 @@ func TestFormsAcceptWhatPagesShow(t *testing.T) {
 		b.post("/topics/t/config/change?key="+key, "value", shown).confirm()
 		b.await("/topics/t/config?q="+key, shown+" Set for this topic")
 	}
-	b.post("/topics/t/config/change?key=retention.ms", "value", "1 h").has("cannot be restored")
+	b.post("/topics/t/config/change?key=retention.ms", "value", "1 h").has("from 3 h 20 min to 1 h")
 	b.post("/queues/create", "queue", "q", "topics", "t", "lock-duration", "30 s", "retry-delay", "1 min 30 s").confirm()
 	b.post("/moves/balance", "throttle", "no limit", "moves", "1").is(http.StatusOK)
 	b.post("/quotas/add", "user", "u", "producer_byte_rate", "1.5 MB/s").is(http.StatusOK)

@@ -163,8 +163,8 @@ func TestGroupsShowTheSameLagToAllWhoMayKnowIt(t *testing.T) {
 	watcher.await("/groups", "before-start offsets only Empty 0 4 –", "done offsets only Empty 0 0 0 s",
 		"This requires permission to read the topic")
 	watcher.await(groupPath("/group", markup), "Lag in time – This requires permission to read the topic")
-	watcher.get(groupPath("/group/reset", "done")).submit("to", "earliest").finish().has("Failed", "GROUP_AUTHORIZATION_FAILED")
-	watcher.get(groupPath("/group/delete", "done")).finish("confirm", "done").has("Failed", "GROUP_AUTHORIZATION_FAILED")
+	watcher.get(groupPath("/group/reset", "done")).submit("to", "earliest").is(http.StatusForbidden).has("GROUP_AUTHORIZATION_FAILED")
+	watcher.get(groupPath("/group/delete", "done")).is(http.StatusForbidden).has("GROUP_AUTHORIZATION_FAILED")
 	c.wantCommitted("done", "orders", 4, 50)
 	nobody := open(t, c.Cluster, "nobody")
 	nobody.get("/groups").lacks("before-start")
@@ -186,12 +186,12 @@ func TestGroupsAreResetExactlyAsPreviewed(t *testing.T) {
 	c.commit(name, "orders", 1, 1)
 	form := b.await(groupPath("/group", name), "Lag in records 4").click("Reset offsets")
 
-	preview := form.submit("to", "latest").has("Records skipped 4", "orders 0 1 4 4 skips 3 records", "orders 1 1 2 2 skips 1 record").lacks("secret")
+	preview := form.submit("to", "latest").has("It skips 4 records", "orders 0 1 4 4 skips 3 records", "orders 1 1 2 2 skips 1 record").lacks("secret")
 	c.write(c.cl, "orders", 0, "secret", 0)
 	preview.confirm().has("Lag in records 1")
 	c.wantCommitted(name, "orders", 4, 2)
 
-	form.submit("to", "time", "value", "6d").has("Records read again 3", "orders 0 4 2 5 reads 2 records again").confirm()
+	form.submit("to", "time", "value", "6d").has("It gets 3 records again", "first record since", "orders 0 4 2 5 reads 2 records again").confirm()
 	c.wantCommitted(name, "orders", 2, 1)
 	form.submit("topic", "orders", "partition", "0", "to", "offset", "value", "3").lacks("orders 1").confirm()
 	c.wantCommitted(name, "orders", 3, 1)
@@ -200,9 +200,10 @@ func TestGroupsAreResetExactlyAsPreviewed(t *testing.T) {
 	form.submit("to", "offset", "value", "4").has("1 partition cannot be reset", "keeps its offset: the log ends at offset 2").confirm()
 	c.wantCommitted(name, "orders", 4, 0)
 
+	form.submit("to", "time", "value", "2072-01-01").has("The time 2072-01-01 00:00:00 UTC is in the future")
 	outdated := form.submit("to", "earliest")
 	c.commit(name, "orders", 5, 0)
-	outdated.finish().has("nothing was changed", "orders-0 has changed since the preview")
+	outdated.finish().has("nothing was changed", "has changed since the preview")
 	c.wantCommitted(name, "orders", 5, 0)
 
 	for problem, fields := range map[string][]string{
@@ -255,7 +256,7 @@ func TestGroupsOfAllKindsShowTheirMembers(t *testing.T) {
 
 	c.must(stopApp())
 	b.await(groupPath("/group/delete", "app"), "Also delete its changelogs").submit("internal", "on").
-		has("deleted with their records: app-counts-changelog, app-keys-repartition").finish("confirm", "app").has("topic app-counts-changelog: deleted")
+		has("The topic app-counts-changelog is deleted", "The topic app-keys-repartition is deleted").finish("confirm", "app").has("topic app-counts-changelog: deleted")
 	b.await(groupPath("/group", "app"), "There is no group app")
 }
 

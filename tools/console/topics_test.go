@@ -48,20 +48,21 @@ func TestTopicsAreCreatedChangedAndDeleted(t *testing.T) {
 	b.get("/topics/-orders/config?q=retention.ms+local").has("local.retention.ms").lacks("86400000")
 	change := b.get("/topics/-orders/config").has("86400000 1 d Set for this topic").click("Change").has("Change retention.ms")
 	change.submit("value", markup).is(http.StatusBadRequest).has("INVALID_CONFIG")
-	change.submit("value", "-1").has("Afterwards -1 no limit").lacks("cannot be restored")
-	change.submit("value", "3600000").has("Now 86400000 1 d", "Afterwards 3600000 1 h", "cannot be restored").confirm()
+	change.submit("value", "-1").has("from 1 d to no limit").lacks("brokers delete")
+	overtaken := change.submit("value", "30d")
+	change.submit("value", "3600000").has("from 1 d to 1 h", "older than 1 h", "affects no record").confirm()
 	b.await("/topics/-orders/config", "3600000 1 h Set for this topic")
-	change.submit("unset", "on").has("Afterwards not reported in advance From the brokers").confirm()
+	overtaken.finish().has("nothing was changed", "from 1 h to 30 d")
+	change.submit("unset", "on").has("from 1 h to 2 d").lacks("brokers delete").confirm()
 	b.await("/topics/-orders/config", "172800000 2 d From the brokers").lacks("Set for this topic")
-	change.submit("value", "-1").has("Now 172800000 2 d From the brokers")
 
-	outdated := topic.click("Delete topic").has("Partitions 4 Records 0", "Type -orders")
+	outdated := topic.click("Delete topic").has("with 0 records", "You can undelete it for 1 h", "Partitions 4", "Type -orders").lacks("cannot be undone")
 	outdated.submit("confirm", "orders").is(http.StatusBadRequest).has("Nothing was changed")
 	topic.click("Delete topic").confirm("confirm", "-orders")
 	b.await("/topics", "There are no topics")
 	b.get("/topics/-orders").is(http.StatusNotFound)
 	form.submit("name", "-orders").confirm()
-	outdated.finish("confirm", "-orders").has("Failed", "created again after the preview")
+	outdated.finish("confirm", "-orders").has("Failed", "has changed since the preview")
 	if !exists() {
 		t.Fatal("an outdated preview has deleted another topic of the same name")
 	}
@@ -130,7 +131,7 @@ func TestTopicsFollowThePermissionsOfTheUser(t *testing.T) {
 	}
 	guest.post("/new-topic", "name", "mine").is(http.StatusForbidden)
 	guest.post("/topics/open/add-partitions", "partitions", "2").is(http.StatusForbidden)
-	guest.get("/topics/open/delete").finish("confirm", "open").has("Failed", "TOPIC_AUTHORIZATION_FAILED")
+	guest.get("/topics/open/delete").is(http.StatusForbidden).has("TOPIC_AUTHORIZATION_FAILED")
 
 	readOnly := openWith(t, console.Options{Connection: connection(t, c, "admin"), ReadOnly: true})
 	readOnly.get("/topics").has("open", "secret").lacks("Create topic")

@@ -15,9 +15,6 @@ import (
 	"github.com/gregorbroker/gregor/tools/admin/config"
 )
 
-// resourcesPerRequest keeps a response to DescribeConfigs below 1 MB.
-const resourcesPerRequest = 500
-
 // inheritedKeys decide which records a topic keeps and accepts. They are copied even if the topic has them from the brokers,
 // because those of another cluster may have other values. Backups, the mirror and gregor export use this list,
 // so a new setting of that kind belongs here.
@@ -52,7 +49,7 @@ func ReadGroupSettings(ctx context.Context, cl *kgo.Client, groups []string) map
 func readSettings(ctx context.Context, cl *kgo.Client, kind kmsg.ConfigResourceType, names []string) map[string]Settings {
 	all := make(map[string]Settings, len(names))
 	var lastTuning map[string]string
-	for some := range slices.Chunk(names, resourcesPerRequest) {
+	for some := range slices.Chunk(names, config.ResourcesPerRequest) {
 		answers, err := config.Ask(ctx, cl, kind, some)
 		for _, name := range some {
 			all[name] = Settings{Err: cmp.Or(err, admin.ErrNoAnswer)}

@@ -140,6 +140,11 @@ prune:
   kinds: [] # users, acls, or settings of the declared topics
   scope: [] # prefixes of names, or ["*"] for all
 
+# A change of topics that can lose records fails the upgrade, until these name the topic. Set them for one upgrade only.
+confirm:
+  deletion: [] # such as [orders], for a shorter retention
+  reordering: [] # for more partitions in a topic that a queue reads in order
+
 # With authentication, requests for the metrics of the nodes and the mirror must send a token. The chart creates it in the
 # Secret NAME-metrics. "gregor.http.ssl.enable: true" in config adds TLS
 # for the nodes. The ServiceMonitor uses both.

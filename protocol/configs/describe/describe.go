@@ -12,12 +12,13 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/frame"
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // Node is the node that answers, with its metadata.
@@ -59,6 +60,8 @@ func Answer(n *Node, r *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsRespon
 		}
 		if err != nil {
 			out.ErrorCode, out.ErrorMessage = err.code.Code, &err.text
+		} else if extensions.InheritedTag.In(&q.UnknownTags) {
+			extensions.InheritedTag.Set(&out.UnknownTags, n.inherited(&out))
 		}
 		resp.Resources = append(resp.Resources, out)
 	}
@@ -128,6 +131,25 @@ func (n *Node) group(e *entries, name string) (described, *refusal) {
 	}
 	e.overridden(configs.Group, n.ResourceProps(kmsg.ConfigResourceTypeGroupConfig, name), e.layers.group, kmsg.ConfigSourceGroupConfig)
 	return e.out, nil
+}
+
+// inherited returns the defaults of the keys that a described topic or group sets itself.
+func (n *Node) inherited(r *kmsg.DescribeConfigsResponseResource) extensions.Inherited {
+	out := extensions.Inherited{Values: map[string]string{}, IsRetentionDefault: n.Layers.Values.IsRetentionDefault(nil)}
+	for _, c := range r.Configs {
+		var value any
+		switch {
+		case c.IsSensitive:
+		case c.Source == kmsg.ConfigSourceDynamicTopicConfig:
+			value = n.Layers.topic.Get(c.Name)
+		case c.Source == kmsg.ConfigSourceGroupConfig:
+			value = n.Layers.group.Get(c.Name)
+		}
+		if value != nil {
+			out.Values[c.Name] = configs.Format(value)
+		}
+	}
+	return out
 }
 
 func (n *Node) metrics(e *entries, name string) (described, *refusal) {

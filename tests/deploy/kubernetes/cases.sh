@@ -418,7 +418,7 @@ END
   is 200 scrape https --oauth2-bearer sesame
   lose_voter kafka-broker-0 0
   refused_upgrade 'add the key "token"' --set metrics.secret=users
-  upgrade --set-json 'topics=[{"name": "declared-7", "partitions": 2, "config": {"retention.ms": "2d"}}]'
+  upgrade --set-json 'topics=[{"name": "declared-7", "partitions": 2, "config": {"retention.ms": "2d"}}]' --set 'confirm.deletion={declared-7}'
   await 60 describes declared-7 '^declared-7 .* 2 '
   await 60 describes declared-7 '^retention.ms +172800000'
   read_all_and_uninstall
@@ -476,6 +476,7 @@ console: {enabled: true}
 tieredStorage: {url: "file:///mnt/store/tiered", secret: store}
 extraVolumes: [{name: bucket, emptyDir: {}}]
 extraVolumeMounts: [{name: bucket, mountPath: /mnt/store}]
+confirm: {deletion: [orders]}
 topics:
   - {name: orders, partitions: 13, config: {retention.ms: 86400000}}
   - {name: archive, config: {remote.storage.enable: true, segment.ms: 100}}

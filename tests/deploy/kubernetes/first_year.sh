@@ -158,7 +158,7 @@ year_has_a_sick_broker() {
   for _ in {1..20}; do registry_answers kafka-registry; done
 
   step "$namespace: a shorter retention and a fourth broker pass"
-  change --set-json 'topics=[{"name": "events", "config": {"retention.ms": "1h"}}]'
+  change --set-json 'topics=[{"name": "events", "config": {"retention.ms": "1h"}}]' --set 'confirm.deletion={events}'
   await 30 describes events '^retention.ms +3600000'
   refused_upgrade 'is not valid for kafka-3.example.com' --set brokers.replicas=4
   more_names+=,DNS:kafka-3.example.com

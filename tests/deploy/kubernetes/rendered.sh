@@ -114,6 +114,8 @@ check_pruning() {
   refuses 'needs auth.secret' helm template $chart --set 'prune.kinds={users},prune.scope={*}'
   render $chart --set 'prune.kinds={acls,settings},prune.scope={a.,b.}'
   has 'kind("Job") | pods | map(.spec.containers[0].args | values) == [["--prune=acls,settings", "--scope=a.,b."]]'
+  render $chart --set 'confirm.deletion={a,b},confirm.reordering={c}'
+  has 'kind("Job") | pods | map(.spec.containers[0].args | values) == [["--confirm-deletion=a,b", "--confirm-reordering=c"]]'
 }
 
 check_backup() {

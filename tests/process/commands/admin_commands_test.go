@@ -89,7 +89,7 @@ func TestGroupIsResetAndDeleted(t *testing.T) {
 	}
 	p.run("group reset active t --to latest").want(1, `^$`, `it has members`)
 	p.run("share create queue t --from latest").want(0, ``, ``)
-	p.run("group delete active absent g queue -o json").want(1, `^\{"group":"g","result":"deleted"\}\n$`, `(?s)^Cluster .*absent: there is no such.*queue: it is a share group.*active: it has members`)
+	p.run("group delete active absent g queue -o json --execute").want(1, `^\{"group":"g","result":"deleted"\}\n$`, `(?s)^Cluster .*absent: there is no such.*queue: it is a share group.*active: it has members`)
 	p.proxy.Inject(faultproxy.Fault{Key: kmsg.DescribeShareGroupOffsets, Partitions: []int32{1}, Error: kerr.UnknownServerError})
 	p.run("share describe queue").want(1, `\nt +0 +5 .*\nt +1 +- `, `t-1: UNKNOWN_SERVER_ERROR`)
 	p.run("share list").want(1, `\nqueue +Empty`, `t-1: UNKNOWN_SERVER_ERROR`)
@@ -251,6 +251,6 @@ func TestChangesPrintJSONAndTheirFailedParts(t *testing.T) {
 	p.proxy.Inject(faultproxy.Fault{Key: kmsg.DescribeProducers, Name: "t", Error: kerr.UnknownServerError})
 	p.run("txn list").want(1, `\nx\\ny +Ongoing .* t-0:-\n$`, `t-0: UNKNOWN_SERVER_ERROR`)
 	p.proxy.Reset()
-	p.run("txn abort --hanging 0").want(1, `^$`, `producer 0: no hanging transaction`)
-	p.run("txn abort -o json absent", "x\ny").want(1, `^\{"transactionalId":"x\\ny","producerId":\d+,"aborted":true,"fenced":true\}\n$`, `(?s)^Cluster .*absent: TRANSACTIONAL_ID_NOT_FOUND`)
+	p.run("txn abort --hanging 0 --execute").want(1, `^$`, `producer 0: no hanging transaction`)
+	p.run("txn abort -o json absent --execute", "x\ny").want(1, `^\{"transactionalId":"x\\ny","producerId":\d+,"aborted":true,"fenced":true\}\n$`, `(?s)^Cluster .*absent: TRANSACTIONAL_ID_NOT_FOUND`)
 }

@@ -112,7 +112,7 @@ func TestErrorsNameTheMissingACLs(t *testing.T) {
 	admin, ann := as("admin"), as("ann")
 	p.settles("group reset hidden t --to earliest --execute"+admin, 0, ``, ``)
 	for _, c := range []struct{ line, fix string }{
-		{"group delete hidden", "delete --group GROUP"},
+		{"group delete hidden --execute", "delete --group GROUP"},
 		{"config set topic t retention.ms=86400000", "alter-configs --topic TOPIC"},
 		{"logdir list", "describe --cluster"},
 	} {
@@ -143,7 +143,7 @@ func TestAbortLeavesACommittedProducerAlone(t *testing.T) {
 		}
 	}
 	commit()
-	p.run("txn abort x").want(0, `^x: there is no transaction to abort \(the state is \w+Commit\); nothing was changed\n$`, ``)
+	p.run("txn abort x --execute").want(0, `^x: there is no transaction to abort \(the state is \w+Commit\); nothing was changed\n$`, ``)
 	if n := p.proxy.Count(kmsg.InitProducerID); n != 0 {
 		t.Errorf("%d requests have fenced the producer", n)
 	}

@@ -43,9 +43,9 @@ func TestTransactionCommands(t *testing.T) {
 	}
 	run("txn list", 0, `(?s)^TRANSACTIONAL ID .* HOLDS BACK\nolder +Ongoing +\S+ +5m0s +\d+ +\d+ +1 +t-0:4\nnewer +Ongoing .* t-0:2\n$`)
 	run("txn describe newer -o json", 0, `^\{"transactionalId":"newer","state":"Ongoing",.*"partitions":\[\{"topic":"t","partition":0,"held":2\}\]\}\n$`)
-	run("txn abort absent", 1, `transactional id absent: TRANSACTIONAL_ID_NOT_FOUND`)
-	run("txn abort older", 0, `^older: the transaction is aborted, and its producer is fenced\n`)
-	run("txn abort older", 0, `^older: there is no transaction to abort \(the state is Empty\); nothing was changed\n`)
+	run("txn abort absent --execute", 1, `transactional id absent: TRANSACTIONAL_ID_NOT_FOUND`)
+	run("txn abort older --execute", 0, `^older: the transaction is aborted, and its producer is fenced\n`)
+	run("txn abort older --execute", 0, `^older: there is no transaction to abort \(the state is Empty\); nothing was changed\n`)
 	run("txn list", 0, `(?s)\nnewer +Ongoing .* t-0:3\nolder +Empty `) // the marker is one more offset
 	run("txn describe", 2, `name a transactional id`)
 }

@@ -348,7 +348,7 @@ func TestMoveCommandsRefuseAndReportErrors(t *testing.T) {
 	for _, id := range m.IDs() {
 		runProgram(t, nil, nil, "quorum", "-b", m.Addresses(id).Controller).want(0, `\d +leader `, `^$`)
 	}
-	m.run("cluster unregister 3 --force").want(0, `^broker 3 is no longer registered\n$`, "")
+	m.run("cluster unregister 3 --force --execute").want(0, `^broker 3 is no longer registered\n$`, "")
 }
 
 // Otherwise a plan could give the only replica of a partition to a broker that a drain has called empty.

@@ -147,7 +147,7 @@ func TestQueueIsCreatedResetAndDeleted(t *testing.T) {
 		"share create g mails --order value":     "write one of none, partition, key",
 		"share create g mails --retry-delay -1s": "whole milliseconds",
 		"share create g mails --from soon":       "write earliest, latest",
-		"share reset g":                          "--to \"\": write earliest",
+		"share reset g --execute":                "--to \"\": write earliest",
 		"share redrive g --since x":              "write a time",
 		"consume mails --share g --from start":   "gregor share reset",
 		"consume mails --share g --count 0":      "of 1 or more",
@@ -162,8 +162,8 @@ func TestQueueIsCreatedResetAndDeleted(t *testing.T) {
 	q.run("share create g mails other", 1, "there are records in mails already; add --from earliest")
 	q.run("share create g other --dead-letter-topic __dead", 1, "must not begin with __")
 	q.run("share create g mails --from latest --dead-letter-topic dlq.g --dry-run", 0, `(?s)^g: would be created; nothing was changed\n.*mails +0 +1 +1\n`)
-	q.run("share reset g --to earliest", 1, "no such group")
-	q.run("share delete g", 1, "no such group") // the refused commands have left neither a group nor settings
+	q.run("share reset g --to earliest --execute", 1, "no such group")
+	q.run("share delete g --execute", 1, "no such group") // the refused commands have left neither a group nor settings
 	q.run("topic describe dlq.g", 1, "UNKNOWN_TOPIC")
 
 	const create = "share create g mails --from latest --order key --exactly-once --retry-delay 2s --max-retry-delay 1m --lock-duration 45s --delivery-limit 3 --dead-letter-topic dlq.g"
@@ -183,29 +183,29 @@ func TestQueueIsCreatedResetAndDeleted(t *testing.T) {
 
 	q.run("share reset g --to earliest --dry-run", 0, `(?s)mails +0 +\d +0 +3\n.*g: 3 partitions would be reset`)
 	q.awaitLag("g", 3, 1)
-	q.run("share reset g --to 2", 1, "mails-1 ends at offset 1")
-	q.run("share reset g other --to 0", 1, "does not read the topic other")
-	q.run("share reset g --to 0 --partition 7", 1, "no partition 7")
-	q.run("share reset g --offsets mails:0=1,mails:7=0", 1, "names a partition that does not exist")
-	q.run("share reset g --offsets mails:0=1 --to 1", 2, "omit topics")
+	q.run("share reset g --to 2 --execute", 1, "mails-1 ends at offset 1")
+	q.run("share reset g other --to 0 --execute", 1, "does not read the topic other")
+	q.run("share reset g --to 0 --partition 7 --execute", 1, "no partition 7")
+	q.run("share reset g --offsets mails:0=1,mails:7=0 --execute", 1, "names a partition that does not exist")
+	q.run("share reset g --offsets mails:0=1 --to 1 --execute", 2, "omit topics")
 	for _, c := range []struct {
 		to  string
 		lag int
 	}{{"earliest", 5}, {"latest", 0}, {"1h", 5}, {"2999-01-01T00:00:00Z", 0}, {"2 --partition 0", 1}} {
-		q.run("share reset g --to "+c.to, 0, `partitions? reset\n`)
+		q.run("share reset g --execute --to "+c.to, 0, `partitions? reset\n`)
 		q.awaitLag("g", 3, c.lag)
 	}
 
 	member := q.answer("g", "mails", 1, func(r *kgo.Record) { r.Ack(kgo.AckAccept) }, kgo.ClientID("a\x1b[2J\tb"))
 	q.run("share describe g", 0, regexp.QuoteMeta(`a\x1b[2J\tb`))
-	q.run("share reset g --to earliest", 1, "it has members")
+	q.run("share reset g --to earliest --execute", 1, "it has members")
 	q.run("share create g other --from latest", 1, "it has members")
 	q.run("share create g other", 0, "from the beginning when they subscribe")
 	q.run("share create g mails --delivery-limit 4", 0, "^g: changed")
-	q.run("share delete g", 1, "it has members")
+	q.run("share delete g --execute", 1, "it has members")
 	q.run("config show group g", 0, "share.delivery.count.limit +4")
 	member.Close()
-	q.run("share delete absent g", 1, `(?s)^g: deleted\n.*absent: there is no such group`)
+	q.run("share delete absent g --execute", 1, `(?s)^g: deleted\n.*absent: there is no such group`)
 	q.run("config show group g -o json", 0, "^$")
 	q.run("share list -o json", 0, "^$")
 
@@ -213,7 +213,7 @@ func TestQueueIsCreatedResetAndDeleted(t *testing.T) {
 	offsets.AddOffset("mails", 0, 1, -1)
 	q.Must(kadm.NewClient(q.cl).CommitAllOffsets(q.ctx, "readers", offsets))
 	q.run("share create readers mails --order key", 1, "belongs to a classic group")
-	q.run("share delete readers", 1, "belongs to a classic group")
+	q.run("share delete readers --execute", 1, "belongs to a classic group")
 }
 
 func TestQueueIsConsumedByTheCommand(t *testing.T) {

@@ -126,7 +126,7 @@ func TestRestoreFromAClusterThatRunsNeedsAFlag(t *testing.T) {
 	c.run("restore STORE --execute --take-over --config internal.segment.bytes=1024").want(0, `restored`, ``)
 	c.produce(0, 2, 4)
 	c.await("topic describe orders", `2.01 KB\n`)
-	old.run("topic delete orders --purge").want(0, `deleted`, ``)
+	old.run("topic delete orders --purge --execute").want(0, `deleted`, ``)
 	old.await("check STORE", `the store has 3 segments`)
 	c.run("check STORE").want(0, `^nothing is wrong; 1 partitions, 3 remote segments`, ``)
 }

@@ -48,7 +48,7 @@ func TestScriptsExitLikeKafkasIfSomethingIsMissing(t *testing.T) {
 		{"kafka-topics.sh --describe --topic absent", 1, `does not exist`, `^$`},
 		{"kafka-get-offsets.sh --topic absent", 1, `^$`, `Could not match`},
 		{"group describe absent", 1, `^$`, `GROUP_ID_NOT_FOUND`},
-		{"group delete absent", 1, ``, `absent`},
+		{"group delete absent --execute", 1, ``, `absent`},
 	} {
 		p.run(c.line).want(c.code, c.stdout, c.stderr)
 	}

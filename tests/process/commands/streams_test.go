@@ -141,7 +141,7 @@ func TestStreamsGroupsDeleteOnlyTheirOwnTopics(t *testing.T) {
 	p.proxy.Reset()
 	p.wantTopics("a\nb\nstore\nx-counts-changelog\nx-keys-repartition\nx-y-counts-changelog\nx-y-keys-repartition\nz-counts-changelog\nz-keys-repartition")
 
-	p.run("group delete plain x --delete-internal-topics -o json").want(1, `^\{"group":"x","result":"deleted","internalTopics":\["x-counts-changelog","x-keys-repartition"\]\}\n$`,
+	p.run("group delete plain x --delete-internal-topics -o json --execute").want(1, `^\{"group":"x","result":"deleted","internalTopics":\["x-counts-changelog","x-keys-repartition"\]\}\n$`,
 		`plain: it is not a streams group.*\n.*topic x-y-counts-changelog is kept`)
 	p.run(reset+"--group z --input-topic a:1 --delete-internal-topic z-keys-repartition").want(0, `\nz +a +1 +3 +\n$`, `^$`)
 	p.run(script+"--delete-offsets --group x-y --all-input-topics").want(0, `\na +0 +Successful *\na +1 +Successful *\n$`, `^$`)

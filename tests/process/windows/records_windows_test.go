@@ -62,7 +62,7 @@ func TestRetentionBesideASlowConsumer(t *testing.T) {
 	p := w.start(quickCleanup)
 	w.fill("events")
 	slow := w.stallConsumer("events")
-	w.run("config set topic events retention.bytes=1", "")
+	w.run("config set topic events retention.bytes=1 --execute", "")
 	w.await("consume events", "^x+\n$")
 	slow.Close()
 	w.awaitFiles(1, `gregor-data\events-0\*.log*`)

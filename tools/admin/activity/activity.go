@@ -5,11 +5,13 @@ package activity
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/tools/admin/topic"
 )
@@ -33,6 +35,7 @@ type Activity struct {
 	now      time.Time     // on the brokers' clocks
 	quiet    time.Duration // since the last use that counts, or forever
 	coverage coverage
+	roles    []extensions.TopicRole
 }
 
 // Client is a user with a client id. The entry "other" sums the clients that have no entry of their own.
@@ -89,3 +92,8 @@ func (a *Activity) Incomplete() error { return a.coverage.failure }
 
 // Quiet returns the time since the last use that counts. It is very long if none is known.
 func (a *Activity) Quiet() time.Duration { return a.quiet }
+
+// IsAuditLog reports whether the nodes write their audit log to the topic.
+func (a *Activity) IsAuditLog() bool {
+	return slices.ContainsFunc(a.roles, func(r extensions.TopicRole) bool { return r.Kind == extensions.RoleAuditLog })
+}

@@ -129,7 +129,7 @@ func (all answers) merge(id ids.TopicID, t topic.Topic) Activity {
 	for _, use := range merged {
 		out.Clients = append(out.Clients, Client{use.User, use.ClientID, timeOf(use.Written), timeOf(use.Read)})
 	}
-	out.Roles = describeRoles(roles)
+	out.Roles, out.roles = describeRoles(roles), roles
 	out.ObservedSeconds = int64(out.coverage.observed / time.Second)
 	if reason := out.coverage.reason; reason != reasonYoung && out.coverage.observed < lately {
 		out.Unknown = append(out.Unknown, fmt.Sprintf("Clients may be missing: %s.", reason))

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gregorbroker/gregor/tools/admin/consequence"
 	"github.com/gregorbroker/gregor/tools/admin/moves"
 	"github.com/gregorbroker/gregor/tools/human"
 )
@@ -54,6 +55,22 @@ func CheckRemovable(ctx context.Context, cl *kgo.Client, id int32) error {
 	return errors.Join(refusal, err)
 }
 
+// PreviewForcedRemoval returns the consequences of unregistering a broker without CheckRemovable.
+func PreviewForcedRemoval(ctx context.Context, cl *kgo.Client, id int32) (consequence.List, error) {
+	if err := CheckRegistered(ctx, cl, id); err != nil {
+		return nil, err
+	}
+	c := consequence.Consequence{Kind: consequence.Deletes, Subject: fmt.Sprint(id), Of: "partitions", Count: consequence.Unknown,
+		IsUpperBound: true, IsFinal: true, Text: fmt.Sprintf("The replicas of broker %d are not known.", id)}
+	if state, err := moves.ReadTopics(ctx, cl, nil); err == nil && state.Err() == nil {
+		has := replicasOn(state, id)
+		c.Count = int64(has.only + has.leaderless)
+		c.Text = fmt.Sprintf("Broker %d has %v, and %s no leader.", id, has, human.Count(has.leaderless, "of its partitions has", "of its partitions have"))
+	}
+	c.Text += " No election waits for it any more, so the records that only it has are lost."
+	return consequence.List{c}, nil
+}
+
 // replicaCount counts all replicas of a broker, those that are known to be the only complete ones, and those without a leader.
 type replicaCount struct{ all, only, leaderless int }
 
@@ -81,6 +98,7 @@ func replicasOn(state *moves.State, id int32) (n replicaCount) {
 
 // Unregistered is a node that was removed. Its JSON names must not change, because scripts use them.
 type Unregistered struct {
-	ID   int32  `json:"id"`
-	Kind string `json:"kind"` // broker or controller
+	ID           int32            `json:"id"`
+	Kind         string           `json:"kind"`                   // broker or controller
+	Consequences consequence.List `json:"consequences,omitempty"` // only in a dry run
 }

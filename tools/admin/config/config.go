@@ -1,5 +1,5 @@
-// Package config shows and changes dynamic configurations. It also parses values with units, and knows which changes
-// can delete records.
+// Package config shows and changes dynamic configurations. It also parses values with units, and computes the values
+// that apply after a change.
 package config
 
 import (
@@ -14,6 +14,7 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/tools/admin"
+	"github.com/gregorbroker/gregor/tools/admin/consequence"
 )
 
 // Kinds contains the kinds of resources that have configurations. It maps their names to Kafka's
@@ -222,6 +223,8 @@ func AlterAll(ctx context.Context, to kmsg.Requestor, edits []Edit, validateOnly
 type Changed struct {
 	Key    string `json:"key"`
 	Result string `json:"result"` // set or unset
+	// Consequences are those of the whole change, so only the first key of a dry run has them.
+	Consequences consequence.List `json:"consequences,omitempty"`
 }
 
 // Get is Describe for a caller that needs only the values. Those that the broker hides are missing.

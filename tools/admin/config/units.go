@@ -3,23 +3,26 @@ package config
 import (
 	"errors"
 	"fmt"
-	"github.com/gregorbroker/gregor/internal/lazyregexp"
-	"github.com/gregorbroker/gregor/protocol/configs"
-	"github.com/gregorbroker/gregor/protocol/configs/prop"
-	"github.com/gregorbroker/gregor/tools/human"
 	"math"
 	"path"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/gregorbroker/gregor/internal/lazyregexp"
+	"github.com/gregorbroker/gregor/protocol/configs"
+	"github.com/gregorbroker/gregor/protocol/configs/prop"
+	"github.com/gregorbroker/gregor/tools/human"
 )
 
 // NoLimit stands for the value of a setting that turns its limit off.
 const NoLimit = "no limit"
 
 var (
-	retentionKey   = lazyregexp.New(`^(log\.)?(local\.)?retention\.(ms|minutes|hours|bytes)$`)
+	retentionKey = lazyregexp.New(`^(log\.)?(local\.)?retention\.(ms|minutes|hours|bytes)$`)
+	// limitsRecords reports whether a key is an age or a size at which the brokers delete records, or give them up.
+	limitsRecords  = lazyregexp.New(`retention\.(ms|minutes|hours|bytes)$|min\.compaction\.lag\.ms$|undelete\.ms$|share\.max\.age\.ms$`).MatchString
 	numberWithUnit = lazyregexp.New(`^\d.*\pL$`)
 	onlyMinutes    = lazyregexp.New(`^[\d.]+ ?m$`)
 	timeUnits      = map[string]time.Duration{".ms": time.Millisecond, ".seconds": time.Second, ".minutes": time.Minute, ".hours": time.Hour}
@@ -100,4 +103,22 @@ func isWholeNumber(key string) bool {
 		def, ok := configs.Lookup(kind, key)
 		return ok && (def.Type == configs.Int || def.Type == configs.Long)
 	})
+}
+
+// InUnits returns a time or size as people read it, or "" if the value is readable already.
+func InUnits(key, value string) string {
+	n, err := strconv.ParseInt(value, 10, 64)
+	switch {
+	case err != nil:
+		return ""
+	case n == math.MaxInt64, n == -1 && strings.Contains(key, "retention"):
+		return NoLimit
+	case n < 1000:
+		return ""
+	case strings.HasSuffix(key, ".ms") && n <= math.MaxInt64/int64(time.Millisecond):
+		return human.Duration(time.Duration(n) * time.Millisecond)
+	case strings.HasSuffix(key, ".bytes"):
+		return human.Bytes(n)
+	}
+	return ""
 }

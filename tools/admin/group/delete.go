@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/tools/admin"
+	"github.com/gregorbroker/gregor/tools/admin/consequence"
 	"github.com/gregorbroker/gregor/tools/human"
 )
 
@@ -19,7 +20,8 @@ type Deleted struct {
 	Group  string `json:"group"`
 	Result string `json:"result"`
 	// InternalTopics are the topics that --delete-internal-topics has deleted.
-	InternalTopics []string `json:"internalTopics,omitempty"`
+	InternalTopics []string         `json:"internalTopics,omitempty"`
+	Consequences   consequence.List `json:"consequences,omitempty"` // only in a dry run
 }
 
 var errNotStreams = errors.New("it is not a streams group, so its internal topics are not known; omit --delete-internal-topics")

@@ -5,14 +5,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/gregorbroker/gregor/tools/admin"
-	"github.com/gregorbroker/gregor/tools/human"
+	"maps"
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"maps"
-	"slices"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/tools/admin"
+	"github.com/gregorbroker/gregor/tools/admin/consequence"
+	"github.com/gregorbroker/gregor/tools/human"
 )
 
 // ErrNotCommitted is the error of a partition whose offset cannot be shifted.
@@ -47,8 +51,9 @@ type Reset struct {
 	Executed   bool        `json:"executed"`
 	Partitions []NewOffset `json:"partitions"` // sorted
 	// InternalTopics are the topics that --delete-internal-topics has deleted, or would delete.
-	InternalTopics []string      `json:"internalTopics,omitempty"`
-	Streams        *StreamsGroup `json:"-"` // nil unless it is a streams group
+	InternalTopics []string         `json:"internalTopics,omitempty"`
+	Consequences   consequence.List `json:"consequences,omitempty"`
+	Streams        *StreamsGroup    `json:"-"` // nil unless it is a streams group
 }
 
 // NewOffset is the new offset of a group in a partition. Unknown offsets are -1.
@@ -61,11 +66,15 @@ type NewOffset struct {
 	Error     string `json:"error,omitempty"` // the text of Err
 	Requested int64  `json:"-"`
 	Err       error  `json:"-"`
+	Effect
 
+	logStart    int64
 	leaderEpoch int32 // of the log to which Offset refers
 }
 
-func (n *NewOffset) fail(err error) { n.Offset, n.Err, n.Error = -1, err, err.Error() }
+func (n *NewOffset) fail(err error) {
+	n.Offset, n.Effect, n.Err, n.Error = -1, Effect{}, err, err.Error()
+}
 
 // PlanReset returns the new offsets of a group, and changes nothing. The group need not exist. The error concerns
 // the whole group, and is an *ActiveError if it has members. Reset.Err returns the errors of partitions.
@@ -149,7 +158,7 @@ func (t *Target) Partitions(ctx context.Context, cl *kgo.Client, committed map[i
 }
 
 func (t *Target) newOffset(tp ids.TopicPartition, previous admin.Offset, log admin.Range) NewOffset {
-	n := NewOffset{Topic: tp.Topic, Partition: tp.Partition, Previous: previous.Offset, End: log.End, Requested: log.At}
+	n := NewOffset{Topic: tp.Topic, Partition: tp.Partition, Previous: previous.Offset, End: log.End, Requested: log.At, logStart: log.Start}
 	err := cmp.Or(log.Err, previous.Err)
 	switch {
 	case t.Offsets != nil:
@@ -161,7 +170,9 @@ func (t *Target) newOffset(tp ids.TopicPartition, previous admin.Offset, log adm
 	case t.Current && previous.Offset >= 0:
 		n.Requested = previous.Offset
 	}
-	if n.Offset = min(max(n.Requested, log.Start), log.End); err != nil {
+	n.Offset = min(max(n.Requested, log.Start), log.End)
+	n.Effect = effectOf(n.Previous, n.Offset, log)
+	if err != nil {
 		n.fail(err)
 	}
 	return n
@@ -229,6 +240,10 @@ func (f *ResetOptions) Run(ctx context.Context, cl *kgo.Client, name string, t T
 			n.fail(fmt.Errorf("the log ends at offset %d; name an offset up to that", n.End))
 		}
 	}
+	if !f.Execute {
+		plan.checkRights(ctx, cl)
+	}
+	defer plan.addConsequences(t.To) // of the partitions that have not failed
 	if f.DeleteInternalTopics {
 		return f.runWithTopics(ctx, cl, plan)
 	}
@@ -236,6 +251,25 @@ func (f *ResetOptions) Run(ctx context.Context, cl *kgo.Client, name string, t T
 		plan.Commit(ctx, cl)
 	}
 	return []*Reset{plan}, plan.Err()
+}
+
+// checkRights fails the partitions whose commit the user lacks a permission for.
+func (r *Reset) checkRights(ctx context.Context, cl *kgo.Client) {
+	var names []string
+	for _, n := range r.Partitions {
+		names = append(names, n.Topic)
+	}
+	topics, _ := admin.DescribeTopicsWithOperations(ctx, cl, append([]string{}, slices.Compact(names)...))
+	ofGroup := admin.CheckGroupRights(ctx, cl, r.Group, kmsg.ACLOperationRead)
+	for i := range r.Partitions {
+		switch n := &r.Partitions[i]; {
+		case n.Err != nil:
+		case ofGroup != nil:
+			n.fail(ofGroup)
+		case !topics.MayRead(n.Topic):
+			n.fail(kerr.TopicAuthorizationFailed)
+		}
+	}
 }
 
 // runWithTopics also deletes the internal topics. The commit comes first, because it fails if a member has joined.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/gregorbroker/gregor/controller/balance"
+	"github.com/gregorbroker/gregor/tools/admin/consequence"
 	"github.com/gregorbroker/gregor/tools/human"
 )
 
@@ -16,6 +17,7 @@ type Preview struct {
 	Cancels      int  // running moves that are cancelled first
 	Elections    int  // partitions that do not move, but get their preferred leader back
 	Cordons      bool // a drained broker is not cordoned yet
+	Consequences consequence.List
 	// NeedsPartial is set if the job cannot reach its goal, so that the command starts only with --partial.
 	NeedsPartial bool
 	// Err has the errors of the topics and brokers that the plan omits.
@@ -47,6 +49,7 @@ func (j *Job) Preview(ctx context.Context, s *Session) (*Preview, error) {
 	for _, id := range j.Drain {
 		out.Cordons = out.Cordons || v.Disks[id].CanCordon && !v.Disks[id].AllCordoned()
 	}
+	out.Consequences = j.consequences(ctx, s, v)
 	targets := p.targets()
 	for k, partition := range v.Partitions {
 		if _, moving := v.Moving[k]; j.isBalance() && !moving && targets[k] == nil && partition.needsElection() {

@@ -20,6 +20,7 @@ import (
 	"github.com/gregorbroker/gregor/tools/admin/config"
 	"github.com/gregorbroker/gregor/tools/admin/logdir"
 	"github.com/gregorbroker/gregor/tools/admin/moves"
+	"github.com/gregorbroker/gregor/tools/admin/preview"
 	"github.com/gregorbroker/gregor/tools/admin/tiered"
 	"github.com/gregorbroker/gregor/tools/admin/topic"
 	"github.com/gregorbroker/gregor/tools/admin/txn"
@@ -40,7 +41,7 @@ func (j *job) check(ctx context.Context, t *kmsg.MetadataResponseTopic) error {
 		return fmt.Errorf("%s has more than %d partitions: use 'gregor topic copy'", j.Old, extensions.MaxReturningPartitions)
 	}
 	// The check of the traffic may wait, so the state of the partitions is read after it.
-	checks := []func(context.Context) error{j.checkBrokers, j.checkSettings, j.checkNewName,
+	checks := []func(context.Context) error{j.checkBrokers, j.checkSettings, j.checkDeletion, j.checkNewName,
 		j.checkPartitions, j.checkDisks, j.checkGroups, j.checkTraffic}
 	if j.Execute {
 		checks = append(checks, j.checkGroups, j.checkPartitions)
@@ -53,13 +54,21 @@ func (j *job) check(ctx context.Context, t *kmsg.MetadataResponseTopic) error {
 	return nil
 }
 
-// checkRights leaves DELETE to the deletion, whose failure changes nothing.
 func (j *job) checkRights(ctx context.Context) error {
 	allowed, err := admin.ClusterOperations(ctx, j.cl)
 	if err == nil && allowed&(1<<kmsg.ACLOperationAlter) == 0 {
 		return errors.New("a rename needs ALTER on the cluster: grant it, or use 'gregor topic copy'")
 	}
 	return err
+}
+
+// checkDeletion lets a plan fail where the first step of the rename would.
+func (j *job) checkDeletion(ctx context.Context) error {
+	outcomes, err := preview.Deletion{}.Run(ctx, j.cl, j.Old)
+	if err = cmp.Or(err, outcomes[j.Old].Err); err != nil {
+		return fmt.Errorf("%s cannot be deleted, which is the first step of a rename: %w", j.Old, err)
+	}
+	return nil
 }
 
 // checkBrokers shows in the plan what the controller checks again at the deletion.

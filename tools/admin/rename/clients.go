@@ -42,6 +42,9 @@ func (j *job) checkTraffic(ctx context.Context) error {
 		if err := a.Incomplete(); err != nil {
 			return fmt.Errorf("look for the topic's clients: %w", err)
 		}
+		if a.IsAuditLog() {
+			return fmt.Errorf("the nodes write their audit log to %s, and would create it again: use 'gregor topic copy'", j.Old)
+		}
 		var clients []string
 		for _, c := range a.Recent(quietTime) {
 			clients = append(clients, c.Name())

@@ -5,18 +5,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"github.com/gregorbroker/gregor/protocol/configs/prop"
-	"github.com/gregorbroker/gregor/protocol/extensions"
-	"github.com/gregorbroker/gregor/tools/admin"
-	"github.com/gregorbroker/gregor/tools/admin/config"
-	groups "github.com/gregorbroker/gregor/tools/admin/group"
-	"github.com/gregorbroker/gregor/tools/human"
+	"slices"
+	"sync"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"slices"
-	"strings"
-	"sync"
+
+	"github.com/gregorbroker/gregor/protocol/extensions"
+	"github.com/gregorbroker/gregor/tools/admin"
+	groups "github.com/gregorbroker/gregor/tools/admin/group"
+	"github.com/gregorbroker/gregor/tools/human"
 )
 
 // List returns the share groups of a cluster, without the statistics that only partition leaders have. The errors of
@@ -217,27 +216,4 @@ func (p *Partition) add(s *extensions.ShareStats) {
 	if p.Lag >= 0 {
 		p.Available = max(0, p.Lag-s.Acquired-s.Claimed-s.Delayed-s.Blocked-s.WaitingDeadLetters)
 	}
-}
-
-// OrderedTopics returns the topics of each share group that has an order, and those of each group whose settings it
-// cannot read. It leaves out the groups that the user may not describe.
-func OrderedTopics(ctx context.Context, cl *kgo.Client) (ordered, unknown map[string][]string) {
-	listed, _ := groups.List(ctx, cl)
-	ordered, unknown = map[string][]string{}, map[string][]string{}
-	for _, g := range listed {
-		if !g.IsShare() {
-			continue
-		}
-		out := ordered
-		values, err := config.Get(ctx, cl, config.Resource{Kind: kmsg.ConfigResourceTypeGroupConfig, Name: g.Group}, false)
-		if order, ok := values[prop.GregorShareOrder.Name()]; err != nil {
-			out = unknown
-		} else if !ok || strings.TrimSpace(order) == "none" {
-			continue
-		}
-		for _, t := range AskOffsets(ctx, cl, g.Group)[g.Group].Topics {
-			out[g.Group] = append(out[g.Group], t.Topic)
-		}
-	}
-	return ordered, unknown
 }

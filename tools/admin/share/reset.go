@@ -1,25 +1,45 @@
 package share
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
 
-	"github.com/gregorbroker/gregor/tools/admin"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/tools/admin"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/tools/admin/consequence"
 	groups "github.com/gregorbroker/gregor/tools/admin/group"
 	"github.com/gregorbroker/gregor/tools/human"
 )
 
 // Reset is the result of gregor share reset. Its JSON names must not change, because scripts use them.
 type Reset struct {
-	Group      string  `json:"group"`
-	DryRun     bool    `json:"dryRun"`
-	Partitions []Start `json:"partitions"`
+	Group        string           `json:"group"`
+	DryRun       bool             `json:"dryRun"`
+	Partitions   []NewStart       `json:"partitions"`
+	Consequences consequence.List `json:"consequences,omitempty"`
+}
+
+// NewStart is a partition of a reset.
+type NewStart struct {
+	Start
+	groups.Effect
+}
+
+// Offsets returns the new start offsets.
+func (r *Reset) Offsets() groups.ExactOffsets {
+	out := groups.ExactOffsets{}
+	for _, s := range r.Partitions {
+		out[ids.TopicPartition{Topic: s.Topic, Partition: s.Partition}] = s.Start.Start
+	}
+	return out
 }
 
 // Start is a new start offset of a group.
@@ -45,7 +65,7 @@ func (r *Resetting) Run(ctx context.Context, cl *kgo.Client, g *Group) (*Reset, 
 	if !g.exists {
 		return nil, errNoGroup
 	}
-	previous, err := g.starts(ctx)
+	previous, err := g.backlogs(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -58,6 +78,8 @@ func (r *Resetting) Run(ctx context.Context, cl *kgo.Client, g *Group) (*Reset, 
 		return nil, err
 	}
 	out := &Reset{Group: g.name, DryRun: r.DryRun}
+	var starts []Start
+	var sum groups.ResetSummary
 	for _, l := range logs {
 		to := r.To
 		if offset, ok := r.Exact[ids.TopicPartition{Topic: l.topic, Partition: l.partition}]; ok {
@@ -68,28 +90,34 @@ func (r *Resetting) Run(ctx context.Context, cl *kgo.Client, g *Group) (*Reset, 
 		if err := l.checkOffset(to); err != nil {
 			return nil, err
 		}
-		s := Start{Topic: l.topic, Partition: l.partition, Previous: -1, Start: l.at, End: l.end}
-		if offset, ok := previous[l.topicPartition]; ok {
-			s.Previous = offset
-		}
+		b := previous[l.topicPartition]
+		s := NewStart{Start{Topic: l.topic, Partition: l.partition, Previous: b.start(), Start: l.at, End: l.end}, b.effectOfReset(l.at, l)}
+		sum.Add(s.Topic, s.Partition, s.Previous, l.at-l.start, s.Effect)
+		starts = append(starts, s.Start)
 		out.Partitions = append(out.Partitions, s)
 	}
 	for _, p := range r.Partitions {
-		if !slices.ContainsFunc(out.Partitions, func(s Start) bool { return s.Partition == p }) {
+		if !slices.ContainsFunc(starts, func(s Start) bool { return s.Partition == p }) {
 			return nil, fmt.Errorf("there is no partition %d; 'gregor share describe' shows them", p)
 		}
 	}
 	if len(out.Partitions) < len(r.Exact) {
 		return nil, errors.New("--offsets names a partition that does not exist; 'gregor share describe' shows them")
 	}
-	if r.DryRun {
-		return out, nil
+	out.Consequences = sum.Consequences(g.name, r.To)
+	out.Consequences[0].IsFinal = true
+	out.Consequences[0].Text += " The queue forgets which jobs are finished, their delivery counts, and the dead letters that are not written yet."
+	switch {
+	case !r.DryRun:
+		return out, g.setStarts(ctx, starts)
+	case g.hasMembers:
+		return out, admin.Partial(errHasMembers)
 	}
-	return out, g.setStarts(ctx, out.Partitions)
+	return out, admin.Partial(cmp.Or(admin.CheckGroupRights(ctx, cl, g.name, kmsg.ACLOperationRead), admin.CheckMayRead(ctx, cl, topics)))
 }
 
 // topicsOf returns the topics to reset, of a group with the given offsets.
-func (r *Resetting) topicsOf(starts map[topicPartition]int64) ([]string, error) {
+func (r *Resetting) topicsOf(starts map[topicPartition]backlog) ([]string, error) {
 	reads := map[string]bool{}
 	for tp := range starts {
 		reads[tp.topic] = true

@@ -3,13 +3,17 @@ package topic
 import (
 	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/tools/admin"
+	"github.com/gregorbroker/gregor/tools/human"
 )
 
 // How says how the controller handles a change.
@@ -49,6 +53,9 @@ func CreateAll(ctx context.Context, to kmsg.Requestor, specs []kmsg.CreateTopics
 	return resp.Topics, nil
 }
 
+// maxAddedPartitions is the controller's limit for one request. Beyond it, the response has no message.
+const maxAddedPartitions = 10_000
+
 // Grow adds partitions to a topic until it has `count`.
 func Grow(ctx context.Context, to kmsg.Requestor, name string, count int32, how How) error {
 	results, err := GrowAll(ctx, to, []kmsg.CreatePartitionsRequestTopic{{Topic: name, Count: count}}, how)
@@ -66,6 +73,11 @@ func GrowAll(ctx context.Context, to kmsg.Requestor, topics []kmsg.CreatePartiti
 	results := map[string]error{}
 	for _, t := range resp.Topics {
 		results[t.Topic] = admin.NewError(t.ErrorCode, t.ErrorMessage)
+	}
+	for _, t := range topics {
+		if t.Count > maxAddedPartitions && errors.Is(results[t.Topic], kerr.UnknownServerError) {
+			results[t.Topic] = &admin.Error{Err: kerr.InvalidPartitions, Message: fmt.Sprintf("One change can add at most %s partitions.", human.Grouped(maxAddedPartitions))}
+		}
 	}
 	return results, nil
 }

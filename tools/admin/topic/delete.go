@@ -81,11 +81,16 @@ type purgeTarget struct {
 	state string
 }
 
-// PurgeNamed purges the only topic that has or had a name, or the one with the id. Clients often create a deleted topic again at once,
-// so a guess, or a repeated request by name, could destroy the wrong one.
-func PurgeNamed(ctx context.Context, cl *kgo.Client, name, id string, dryRun bool) error {
+// FindPurged returns the topic that PurgeNamed would purge, and whether it is deleted already.
+func FindPurged(ctx context.Context, cl *kgo.Client, name, id string) (_ ids.TopicID, isDeleted bool, _ error) {
+	target, err := choosePurgeTarget(ctx, cl, name, id)
+	return target.id, target.purge.Deleted, err
+}
+
+// choosePurgeTarget returns the only topic that has or had a name, or the one with the id. Clients often create a deleted
+// topic again at once, so a guess, or a repeated request by name, could destroy the wrong one.
+func choosePurgeTarget(ctx context.Context, cl *kgo.Client, name, id string) (none purgeTarget, err error) {
 	var list []purgeTarget
-	var err error
 	for until := time.Now().Add(settleTime); ; sleep.For(ctx, askAgainAfter) { // a broker may not know of a new topic yet
 		list, err = findPurgeTargets(ctx, cl, name)
 		list = slices.DeleteFunc(list, func(t purgeTarget) bool { return id != "" && id != t.id.String() })
@@ -95,20 +100,28 @@ func PurgeNamed(ctx context.Context, cl *kgo.Client, name, id string, dryRun boo
 	}
 	switch {
 	case len(list) == 0 && id != "":
-		return cmp.Or(err, fmt.Errorf("no topic of this name has the id %s: see 'gregor topic list --deleted'", id))
+		return none, cmp.Or(err, fmt.Errorf("no topic of this name has the id %s: see 'gregor topic list --deleted'", id))
 	case len(list) == 0:
-		return cmp.Or[error](err, kerr.UnknownTopicOrPartition)
+		return none, cmp.Or[error](err, kerr.UnknownTopicOrPartition)
 	case len(list) > 1:
-		return fmt.Errorf("%d topics have or had this name; choose one, such as --id %s (%s) or --id %s (%s): see 'gregor topic list --deleted'",
+		return none, fmt.Errorf("%d topics have or had this name; choose one, such as --id %s (%s) or --id %s (%s): see 'gregor topic list --deleted'",
 			len(list), list[0].id, list[0].state, list[1].id, list[1].state)
-	case dryRun:
-		return nil
-	case list[0].id.IsZero(): // before Kafka 2.8
+	}
+	return list[0], nil
+}
+
+// PurgeNamed purges the only topic that has or had a name, or the one with the id.
+func PurgeNamed(ctx context.Context, cl *kgo.Client, name, id string) error {
+	target, err := choosePurgeTarget(ctx, cl, name, id)
+	if err != nil {
+		return err
+	}
+	if target.id.IsZero() { // before Kafka 2.8
 		return Purge(ctx, cl, name)
 	}
-	err = sendPurge(ctx, cl, kmsg.DeleteTopicsRequestTopic{TopicID: list[0].id}, list[0].purge)
+	err = sendPurge(ctx, cl, kmsg.DeleteTopicsRequestTopic{TopicID: target.id}, target.purge)
 	for until := time.Now().Add(settleTime); err == nil && time.Now().Before(until); sleep.For(ctx, askAgainAfter) { // so that the next command does not find it
-		if left, _ := findPurgeTargets(ctx, cl, name); !slices.Contains(left, list[0]) {
+		if left, _ := findPurgeTargets(ctx, cl, name); !slices.Contains(left, target) {
 			break
 		}
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/tools/admin"
 	"github.com/gregorbroker/gregor/tools/admin/config"
+	"github.com/gregorbroker/gregor/tools/admin/consequence"
 	"github.com/gregorbroker/gregor/tools/human"
 )
 
@@ -28,13 +29,26 @@ type Emptied struct {
 	Before    int64  `json:"before"`  // the first offset that is kept
 	Records   int64  `json:"records"` // offsets, so transaction markers count too
 	Result    string `json:"result"`
+	// Consequences are those of all partitions, so only the first partition of a plan has them.
+	Consequences consequence.List `json:"consequences,omitempty"`
+}
+
+func emptyingConsequences(plan []Emptied) consequence.List {
+	c := consequence.Consequence{Kind: consequence.Deletes, Subject: plan[0].Topic, Of: "records", IsFinal: true}
+	for _, p := range plan {
+		c.Count += p.Records
+	}
+	c.Text = fmt.Sprintf("The topic %s loses %s, also those that groups have not read. This cannot be undone.", c.Subject, c.Amount("record", "records"))
+	return consequence.List{c}
 }
 
 // PlanEmpty returns an entry for each partition, or an error. `before` has an offset for each partition. If it is nil, each
 // partition keeps its records from the first one that is as new as `keptSince`, or none if that is zero.
 func PlanEmpty(ctx context.Context, cl *kgo.Client, name string, before []int64, keptSince time.Time) (plan []Emptied, _ error) {
-	found, err := admin.DescribeTopics(ctx, cl, []string{name})
-	if err = cmp.Or(err, found.Err(name)); err == nil {
+	found, err := admin.DescribeTopicsWithOperations(ctx, cl, []string{name})
+	if err = cmp.Or(err, found.Err(name)); err == nil && !found.May(kmsg.ACLOperationDelete, name) {
+		err = kerr.TopicAuthorizationFailed
+	} else if err == nil {
 		err = refuseEmptying(ctx, cl, name)
 	}
 	if err != nil {
@@ -55,7 +69,11 @@ func PlanEmpty(ctx context.Context, cl *kgo.Client, name string, before []int64,
 		} else if r.At < 0 || r.At > r.End {
 			return nil, human.Usage("--before: write an offset from 0 to %d for partition %d", r.End, tp.Partition)
 		}
-		plan = append(plan, Emptied{name, tp.Partition, r.At, max(r.At-r.Start, 0), human.Result(true, ResultDeleted)})
+		plan = append(plan, Emptied{name, tp.Partition, r.At, max(r.At-r.Start, 0), human.Result(true, ResultDeleted), nil})
+	}
+	if len(plan) > 0 {
+		plan[0].Consequences = emptyingConsequences(plan)
+		plan[0].Consequences[0].Basis = ids.UUID(found[name].TopicID).String()
 	}
 	return plan, nil
 }
@@ -89,7 +107,7 @@ func Empty(ctx context.Context, cl *kgo.Client, plan []Emptied) (done []Emptied,
 		tp := ids.TopicPartition{Topic: p.Topic, Partition: p.Partition}
 		err := cmp.Or(failure, starts[tp].Err)
 		if err == nil {
-			p.Result = ResultDeleted
+			p.Result, p.Consequences = ResultDeleted, nil
 			done = append(done, p)
 		}
 		errs = append(errs, admin.PartitionError(tp, err))

@@ -86,7 +86,8 @@ func (u *Undeletion) Execute(ctx context.Context, cl *kgo.Client, acceptLoss boo
 	return u.awaitLeaders(ctx, cl)
 }
 
-var errNameTaken = errors.New("add --replace, or choose another name with --as")
+// ErrNameTaken means that another topic has the name under which a deleted one is to return.
+var ErrNameTaken = errors.New("add --replace, or choose another name with --as")
 
 // create asks the controller for the topic.
 func (u *Undeletion) create(ctx context.Context, cl *kgo.Client, validateOnly bool) error {
@@ -99,7 +100,7 @@ func (u *Undeletion) create(ctx context.Context, cl *kgo.Client, validateOnly bo
 	answer, err := Create(ctx, cl, t, How{ValidateOnly: validateOnly, Timeout: time.Minute})
 	switch answer.ErrorCode {
 	case kerr.TopicAlreadyExists.Code:
-		return fmt.Errorf("another topic has the name %s, perhaps because a client has created it again: %w", u.As, errNameTaken)
+		return fmt.Errorf("another topic has the name %s, perhaps because a client has created it again: %w", u.As, ErrNameTaken)
 	case kerr.InvalidPartitions.Code:
 		return errors.New("the active controller is Apache Kafka, which cannot bring a topic back: run gregor on all nodes")
 	}

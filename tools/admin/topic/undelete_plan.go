@@ -117,7 +117,7 @@ func (all reports) heldFolder() error {
 func (u *Undeletion) validate(ctx context.Context, cl *kgo.Client, replace bool) error {
 	for until := time.Now().Add(settleTime); ; sleep.For(ctx, askAgainAfter) {
 		err := u.create(ctx, cl, true)
-		if !replace || !errors.Is(err, errNameTaken) || u.Replaces != "" && time.Now().After(until) {
+		if !replace || !errors.Is(err, ErrNameTaken) || u.Replaces != "" && time.Now().After(until) {
 			return err
 		}
 		if other, failed := findExisting(ctx, cl, u.As); failed != nil || other == nil && time.Now().After(until) {

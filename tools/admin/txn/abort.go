@@ -10,17 +10,26 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor/tools/admin"
+	"github.com/gregorbroker/gregor/tools/admin/consequence"
+	"github.com/gregorbroker/gregor/tools/human"
 )
 
 // Aborted is a result of gregor txn abort. Its JSON names must not change, because scripts use them.
 type Aborted struct {
-	ID         string `json:"transactionalId"` // empty for a hanging transaction that no coordinator knows
-	ProducerID int64  `json:"producerId"`
-	Aborted    bool   `json:"aborted"` // false if no transaction was open
-	Fenced     bool   `json:"fenced"`
-	State      string `json:"state,omitempty"`   // of an id that was left unchanged
-	Hanging    string `json:"hanging,omitempty"` // the partition, if the transaction was hanging
-	DryRun     bool   `json:"dryRun,omitempty"`  // the transaction is open, and would be aborted
+	ID           string           `json:"transactionalId"` // empty for a hanging transaction that no coordinator knows
+	ProducerID   int64            `json:"producerId"`
+	Aborted      bool             `json:"aborted"` // false if no transaction was open
+	Fenced       bool             `json:"fenced"`
+	State        string           `json:"state,omitempty"`        // of an id that was left unchanged
+	Hanging      string           `json:"hanging,omitempty"`      // the partition, if the transaction was hanging
+	DryRun       bool             `json:"dryRun,omitempty"`       // the transaction is open, and would be aborted
+	Consequences consequence.List `json:"consequences,omitempty"` // only in a dry run
+}
+
+// discards returns the consequences of an abort. The basis tells a producer's transactions apart.
+func discards(subject, where, more string, basis int64) consequence.List {
+	return consequence.List{{Kind: consequence.Deletes, Subject: subject, Of: "records", Count: consequence.Unknown, IsFinal: true, Basis: fmt.Sprint(basis),
+		Text: fmt.Sprintf("Consumers with read_committed never get the transaction's records in %s. %s This cannot be undone.", where, more)}}
 }
 
 // AbortIDs first checks that the transactional ids exist, because aborting an unknown id would create it.
@@ -40,7 +49,8 @@ func AbortIDs(ctx context.Context, cl *kgo.Client, names []string, startedMs int
 		if t.State != "Ongoing" { // in the states Prepare…, the end is already decided
 			out = append(out, Aborted{ID: t.ID, ProducerID: t.ProducerID, State: t.State})
 		} else if dryRun {
-			out = append(out, Aborted{ID: t.ID, ProducerID: t.ProducerID, DryRun: true})
+			list := discards(t.ID, human.Count(len(t.Partitions), "partition", "partitions"), "Its producer is fenced, and must be restarted.", t.StartedMs)
+			out = append(out, Aborted{ID: t.ID, ProducerID: t.ProducerID, DryRun: true, Consequences: list})
 		} else if aborted, err := Abort(ctx, cl, t.ID); err != nil {
 			all = append(all, failed(t.ID, err))
 			continue
@@ -86,7 +96,9 @@ func AbortProducers(ctx context.Context, cl *kgo.Client, producers []int64, dryR
 			}
 			found = true
 			if dryRun {
-				out = append(out, Aborted{ID: h.ID, ProducerID: id, Hanging: h.TopicPartition.String(), DryRun: true})
+				where := h.TopicPartition.String()
+				list := discards(fmt.Sprint("producer ", id, " in ", where), where, "That holds even if it was committed in other partitions.", int64(h.StartOffset))
+				out = append(out, Aborted{ID: h.ID, ProducerID: id, Hanging: where, DryRun: true, Consequences: list})
 			} else if err := AbortHanging(ctx, cl, h); err != nil {
 				all = append(all, fmt.Errorf("producer %d: %w", id, admin.PartitionError(h.TopicPartition, err)))
 			} else {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/gregorbroker/gregor/tools/admin/acl"
 	"github.com/gregorbroker/gregor/tools/admin/config"
+	"github.com/gregorbroker/gregor/tools/admin/consequence"
 	"github.com/gregorbroker/gregor/tools/admin/quota"
 	"github.com/gregorbroker/gregor/tools/admin/share"
 	"github.com/gregorbroker/gregor/tools/apply/spec"
@@ -120,6 +121,8 @@ type Change struct {
 	New             string `json:"new,omitempty"`
 	DeletesRecords  bool   `json:"deletesRecords,omitempty"`
 	LocksOutClients bool   `json:"locksOutClients,omitempty"`
+	// Consequences and DeletesRecords depend on the records, so package apply sets them.
+	Consequences consequence.List `json:"consequences,omitempty"`
 }
 
 // String returns a line of a diff.
@@ -136,6 +139,9 @@ func (c Change) String() string {
 	}
 	if c.DeletesRecords {
 		text += "  (CAN DELETE RECORDS)"
+	}
+	if c.Consequences.Has(consequence.Reorders) {
+		text += "  (CAN BREAK THE ORDER OF A QUEUE)"
 	}
 	if c.LocksOutClients {
 		text += "  (LOCKS OUT CLIENTS WITH THE OLD PASSWORD)"
@@ -190,6 +196,14 @@ func (p *Plan) DeletingNames() (names []string) {
 		}
 	}
 	return slices.Compact(names)
+}
+
+// Consequences returns those of all changes.
+func (p *Plan) Consequences() (all consequence.List) {
+	for _, c := range p.Changes {
+		all = append(all, c.Consequences...)
+	}
+	return all
 }
 
 // Edit changes the settings of a topic or a queue.

@@ -75,7 +75,7 @@ func (p *planner) planQueue(q spec.Queue, isDeclared map[string]bool) {
 	if len(change.NewTopics) > 0 && (isUnfinished || q.From == "latest" || reset != "earliest") {
 		change.FinalReset = reset
 	}
-	r := resource{kind: queueKind, name: q.Name, at: q.At, present: present.Settings, isNew: len(present.Topics) == 0}
+	r := resource{kind: queueKind, name: q.Name, at: q.At, present: present.Settings}
 	change.Edit = p.planSettings(r, wanted)
 	result := map[string]string{}
 	maps.Copy(result, present.Own)

@@ -39,7 +39,6 @@ type resource struct {
 	name    string
 	at      spec.Position
 	present transfer.Settings
-	isNew   bool
 }
 
 // effective returns the value that applies now, or nil if the cluster does not show the key.
@@ -53,9 +52,7 @@ func (r resource) effective(key string) *string {
 }
 
 func (r resource) change(action, key string, next *string) Change {
-	deletes := !r.isNew && config.CanDeleteRecords(config.Entry{Key: key, Value: r.effective(key)}, next)
-	return Change{Action: action, Kind: r.kind.noun, Name: r.name, Key: key,
-		Old: r.present.Own[key], New: *cmp.Or(next, new("")), DeletesRecords: deletes}
+	return Change{Action: action, Kind: r.kind.noun, Name: r.name, Key: key, Old: r.present.Own[key], New: *cmp.Or(next, new(""))}
 }
 
 func (e Edit) isEmpty() bool { return len(e.Set)+len(e.Remove) == 0 }

@@ -68,7 +68,7 @@ func (p *planner) createTopic(t spec.Topic) {
 	if t.Replicas > 0 {
 		p.show(Change{Action: Add, Kind: "topic", Name: t.Name, Key: "replicas", New: strconv.Itoa(t.Replicas)})
 	}
-	t.Config = p.planSettings(resource{kind: topicKind, name: t.Name, at: t.At, isNew: true}, t.Config).Set
+	t.Config = p.planSettings(resource{kind: topicKind, name: t.Name, at: t.At}, t.Config).Set
 	p.NewTopics = append(p.NewTopics, t)
 }
 

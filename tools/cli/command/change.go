@@ -11,7 +11,7 @@ const previewsKey = "previews"
 
 // Acts adds --dry-run and --execute to a command that makes its change if it gets neither.
 func Acts(cmd *cobra.Command) *cobra.Command {
-	return addChangeFlags(cmd, "only show what would change", "make the change without confirmation (the default in scripts)")
+	return addChangeFlags(cmd, "only show what would change", "make the change without confirmation; a script needs it to lose data for good")
 }
 
 // Previews adds --dry-run and --execute to a command that only prints its plan if it gets neither.
@@ -31,6 +31,9 @@ func addChangeFlags(cmd *cobra.Command, dryRunHelp, executeHelp string) *cobra.C
 }
 
 func isOn(cmd *cobra.Command, flag string) bool { return cmd.Flag(flag).Value.String() == "true" }
+
+// Executes reports whether the command has --execute.
+func Executes(cmd *cobra.Command) bool { return isOn(cmd, "execute") }
 
 // DryRun reports whether a command that was passed to Acts or Previews must change nothing. --execute=false means that too.
 func DryRun(cmd *cobra.Command) bool {

@@ -28,10 +28,10 @@ const AnswerTimeout = time.Minute
 // Asks reports whether Confirm would ask: the command was typed at a terminal, without --execute.
 func Asks(cmd *cobra.Command) bool {
 	in, out := asTerminal(cmd.InOrStdin()), asTerminal(cmd.ErrOrStderr())
-	return !isOn(cmd, "execute") && in != nil && out != nil && !belongsToScript(in)
+	return !Executes(cmd) && in != nil && out != nil && !belongsToScript(in)
 }
 
-// Confirm asks a question before a command destroys data. It returns nil if the command may go on.
+// Confirm asks a question at a terminal, and lets a script go on. It returns nil if the command may go on.
 // Silence is never a yes, because a script without input cannot be told from a person who has left.
 func Confirm(cmd *cobra.Command, question string) error {
 	if !Asks(cmd) {
@@ -50,6 +50,17 @@ func Confirm(cmd *cobra.Command, question string) error {
 		return nil
 	}
 	return ErrDeclined
+}
+
+// ErrUnconfirmed means that a script has omitted --execute for a change that loses data for good.
+var ErrUnconfirmed = errors.New("nothing was changed, because this cannot be undone: add --execute to make the change")
+
+// Require is Confirm for a change that loses data for good. Where nobody can be asked, it needs --execute.
+func Require(cmd *cobra.Command, question string) error {
+	if !Executes(cmd) && !Asks(cmd) {
+		return ErrUnconfirmed
+	}
+	return Confirm(cmd, question)
 }
 
 // asTerminal returns nil for anything but a terminal, also for /dev/null.

@@ -17,21 +17,29 @@ func changesTopic() *cobra.Command {
 		Use:   "changes",
 		Short: "Dry runs and questions",
 		Long: `Every command that changes something takes --dry-run and --execute.
-  --dry-run  shows what would change; the cluster may still refuse the real change,
-             for example for a missing permission
+  --dry-run  shows what would change, and what that deletes, skips or repeats now;
+             with -o json, the field consequences has the same
   --execute  makes the change, and asks no question
-Without either, these commands only print their plan: backup, backup prune, restore,
-cluster balance, drain and elect-leaders, group reset, mirror promote and demote,
-quorum recover, topic empty, rename, set-replicas and undelete.
-The others make the change. One that destroys data asks first, if you have typed it
-at a terminal. Without a yes within a minute, it changes nothing and exits with status 1.
-A prompt for a password has the same limit.
-'config set' and 'config unset' ask only if the new value can delete records that
-are kept today. Kafka's scripts never ask.
+Without either, these commands only print their plan: apply, backup, backup prune,
+restore, cluster balance, drain and elect-leaders, group reset, mirror promote and
+demote, quorum recover, topic empty, rename, set-replicas and undelete.
 
-A command does not ask in a script, under xargs or timeout, or if its standard error
-is redirected. A script needs --execute if it gives the command a terminal of its own
-(docker exec -t, docker compose exec, ssh -t), or runs in a console of Windows.`,
+The others make the change, but what deletes or skips records for good needs a yes
+or --execute. In a script these change nothing without it, and exit with status 1:
+  group delete, share delete, share reset, txn abort
+  cluster unregister --force, schema delete --permanent
+  topic delete, unless the topic can be undeleted for five minutes
+  share skip, unless the queue has a dead-letter topic
+  config set and unset, if the brokers can then delete records that they keep today
+At a terminal they print the consequences and ask, as does each other deletion of a
+topic, schema or user. After the yes they refuse if the consequences have become worse;
+a number of records that grows by itself may rise by a tenth. Without a yes within a
+minute, nothing is changed. A prompt for a password has the same limit.
+
+Counts of records include transaction markers, and records that compaction has removed.
+A command does not ask under xargs or timeout, or if its standard error is redirected.
+A script that gives it a terminal (docker exec -t, ssh -t), or runs in a console of
+Windows, needs --execute for each question. Kafka's scripts never ask.`,
 		Example: "  gregor topic delete orders --dry-run\n  gregor topic delete orders --execute",
 	}
 }

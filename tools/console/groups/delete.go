@@ -28,20 +28,20 @@ func planGroupDeletion(r *web.Request) (web.Plan, error) {
 	} else if len(g.Members) > 0 {
 		return web.Plan{Preview: g.whyNot("deleted")}, nil
 	}
-	commands := []web.Command{web.Gregor("group delete", g.Group)}
+	c := web.Gregor("group delete", g.Group)
 	var own, doubtful []string
 	if g.Streams != nil && r.Field("internal") != "" {
 		if own, doubtful, err = internalTopics(r, g.Group); err != nil {
 			return web.Plan{}, web.Explained(r, "group describe", err)
 		}
-		commands[0] = commands[0].Switch("delete-internal-topics", len(own) > 0)
+		c = c.Switch("delete-internal-topics", len(own) > 0)
 	}
 	var totals topicTotals
 	for _, p := range g.Partitions {
 		totals.add(p.Topic, p.Lag)
 	}
-	return web.Plan{Preview: groupDeletionPreview(totals, own, doubtful), Commands: commands, Button: "Delete group",
-		Destroys: cmp.Or(strings.TrimSpace(g.Group), label("")), Next: web.Groups.URL}, nil
+	plan := web.Plan{Preview: groupDeletionPreview(totals, doubtful), Button: "Delete group", Next: web.Groups.URL}
+	return web.Previewed(r, plan, c, cmp.Or(strings.TrimSpace(g.Group), label("")))
 }
 
 func internalTopics(r *web.Request, name string) (own, doubtful []string, _ error) {
@@ -106,6 +106,6 @@ func planQueueDeletion(r *web.Request) (web.Plan, error) {
 	for _, p := range q.Partitions {
 		totals.add(p.Topic, p.Lag)
 	}
-	return web.Plan{Preview: queueDeletionPreview(totals, settings), Commands: []web.Command{web.Gregor("share delete", q.Group)},
-		Button: "Delete queue", Destroys: q.Group, Next: web.Queues.URL}, nil
+	plan := web.Plan{Preview: queueDeletionPreview(totals, settings), Button: "Delete queue", Next: web.Queues.URL}
+	return web.Previewed(r, plan, web.Gregor("share delete", q.Group), q.Group)
 }

@@ -38,11 +38,11 @@ func timeLeft(j share.Job) string { return web.Duration(time.Duration(j.LeftMs) 
 func offsetOf(j share.Job) string { return strconv.FormatInt(int64(j.Offset), 10) }
 
 // jobMove is the action of gregor share skip or retry.
-type jobMove struct{ command, verb, effect string }
+type jobMove struct{ command, verb string }
 
 var (
-	skipJob  = jobMove{"skip", "Skip", "No member gets it again, and its key continues. It becomes a dead letter if the queue has a dead-letter topic."}
-	retryJob = jobMove{"retry", "Retry", "Its lock or delay ends, and a member gets it now."}
+	skipJob  = jobMove{"skip", "Skip"}
+	retryJob = jobMove{"retry", "Retry"}
 )
 
 func (m jobMove) url(group string, j share.Job) string {
@@ -76,10 +76,9 @@ func (m jobMove) plan(r *web.Request) (web.Plan, error) {
 		return web.Plan{}, gone
 	}
 	j := found.Jobs[i]
-	plan := web.Plan{Preview: jobPreview(j, m.effect), Button: m.verb + " job", Next: address("/queue/jobs", name),
-		Commands: []web.Command{web.Gregor("share "+m.command, name, j.Topic, web.ID(j.Partition), offsetOf(j))}}
+	plan := web.Plan{Preview: jobPreview(j), Button: m.verb + " job", Next: address("/queue/jobs", name)}
 	if m == skipJob {
-		plan.Destroys = name
+		plan.Destroys, plan.IsUndoable = name, true
 	}
-	return plan, nil
+	return web.Previewed(r, plan, web.Gregor("share "+m.command, name, j.Topic, web.ID(j.Partition), offsetOf(j)), name)
 }

@@ -2,16 +2,15 @@ package groups
 
 import (
 	"cmp"
-	"context"
 	"errors"
-	"fmt"
+	"slices"
 	"strconv"
 
 	"github.com/a-h/templ"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/tools/admin"
+	"github.com/gregorbroker/gregor/tools/admin/consequence"
 	"github.com/gregorbroker/gregor/tools/admin/group"
 	"github.com/gregorbroker/gregor/tools/admin/share"
 	"github.com/gregorbroker/gregor/tools/console/web"
@@ -25,44 +24,28 @@ type offsetChange struct {
 	ids.TopicPartition
 	previous, next, end int64
 	problem             string // why the partition keeps its offset
-}
-
-func (c offsetChange) skipped() int64 {
-	if c.problem != "" || c.previous < 0 {
-		return 0
-	}
-	return max(c.next-c.previous, 0)
-}
-
-// repeated does not count offsets after the end of the log, which a group may have after a truncation.
-func (c offsetChange) repeated() int64 {
-	if c.problem != "" {
-		return 0
-	}
-	return max(min(c.previous, c.end)-c.next, 0)
+	group.Effect
 }
 
 func (c offsetChange) effect() string {
+	amount := func(n int64) string {
+		return consequence.Consequence{Count: n, IsUpperBound: c.IsUpperBound}.Amount("record", "records")
+	}
 	switch {
 	case c.problem != "":
 		return "keeps its offset: " + web.Text(c.problem)
 	case c.previous < 0:
 		return "gets its first offset"
-	case c.skipped() > 0:
-		return "skips " + web.Count(c.skipped(), "record", "records")
-	case c.repeated() > 0:
-		return "reads " + web.Count(c.repeated(), "record", "records") + " again"
-	case c.previous != c.next:
+	case c.Skipped > 0 && c.Repeated > 0:
+		return "skips " + amount(c.Skipped) + ", and reads " + amount(c.Repeated) + " again"
+	case c.Skipped > 0:
+		return "skips " + amount(c.Skipped)
+	case c.Repeated > 0:
+		return "reads " + amount(c.Repeated) + " again"
+	case c.previous > c.end:
 		return "returns to the end of the log"
 	}
 	return "no change"
-}
-
-func sumChanges(changes []offsetChange, of func(offsetChange) int64) (sum int64) {
-	for _, c := range changes {
-		sum += of(c)
-	}
-	return sum
 }
 
 // exactOffsets returns the previewed offsets. The confirmed command names them, because "latest", a time or a shift
@@ -77,14 +60,9 @@ func exactOffsets(changes []offsetChange) group.ExactOffsets {
 	return out
 }
 
-// checkUnmoved fails if an offset is no longer the old one of the preview.
-func checkUnmoved(changes []offsetChange, current map[ids.TopicPartition]int64) error {
-	for _, c := range changes {
-		if now, ok := current[c.TopicPartition]; c.problem == "" && (ok && now != c.previous || !ok && c.previous >= 0) {
-			return fmt.Errorf("the offset of %s-%d has changed since the preview; begin the reset again", c.Topic, c.Partition)
-		}
-	}
-	return nil
+// timeNotes returns the notes of a dry run with a time. The confirmed command has offsets instead, and so lacks them.
+func timeNotes(list consequence.List) consequence.List {
+	return slices.DeleteFunc(list, func(c consequence.Consequence) bool { return c.Of != group.TimeNote })
 }
 
 func resetChoices(withShift bool) []web.Option {
@@ -195,27 +173,15 @@ func planGroupReset(r *web.Request) (web.Plan, error) {
 	var changes []offsetChange
 	for _, result := range results {
 		for _, n := range result.Partitions {
-			changes = append(changes, offsetChange{ids.TopicPartition{Topic: n.Topic, Partition: n.Partition}, n.Previous, n.Offset, n.End, n.Error})
+			changes = append(changes, offsetChange{ids.TopicPartition{Topic: n.Topic, Partition: n.Partition}, n.Previous, n.Offset, n.End, n.Error, n.Effect})
 		}
 	}
 	exact := exactOffsets(changes)
 	if len(exact) == 0 {
 		return web.Plan{}, refusal(err)
 	}
-	name := g.Group
-	check := func(ctx context.Context, cl *kgo.Client) error {
-		now, err := group.PlanReset(ctx, cl, name, group.Target{Offsets: exact})
-		if err != nil {
-			return err
-		}
-		current := map[ids.TopicPartition]int64{}
-		for _, n := range now.Partitions {
-			current[ids.TopicPartition{Topic: n.Topic, Partition: n.Partition}] = n.Previous
-		}
-		return cmp.Or(now.Err(), checkUnmoved(changes, current))
-	}
-	return web.Plan{Preview: resetPreview(changes, ""), Button: "Reset offsets", Check: check, Next: address("/group", name),
-		Commands: []web.Command{web.Gregor("group reset", name).Flag("offsets", exact.Lists()...).Switch("execute", true)}}, nil
+	plan := web.Plan{Preview: resetPreview(changes, timeNotes(results[0].Consequences)), Button: "Reset offsets", Next: address("/group", g.Group)}
+	return web.Previewed(r, plan, web.Gregor("group reset", g.Group).Flag("offsets", exact.Lists()...), g.Group)
 }
 
 func queueResetForm(r *web.Request) (web.View, error) {
@@ -245,26 +211,10 @@ func planQueueReset(r *web.Request) (web.Plan, error) {
 	if err != nil || len(results) != 1 {
 		return web.Plan{}, refusal(err)
 	}
-	name, changes := q.Group, changesOf(results[0].Partitions)
-	check := func(ctx context.Context, cl *kgo.Client) error {
-		reports, err := share.Summarize(ctx, cl, []string{name})
-		current := map[ids.TopicPartition]int64{}
-		for _, report := range reports {
-			for _, p := range report.Partitions {
-				current[ids.TopicPartition{Topic: p.Topic, Partition: p.Partition}] = p.Start
-			}
-		}
-		return cmp.Or(err, checkUnmoved(changes, current))
+	var changes []offsetChange
+	for _, s := range results[0].Partitions {
+		changes = append(changes, offsetChange{ids.TopicPartition{Topic: s.Topic, Partition: s.Partition}, s.Previous, s.Start.Start, s.End, "", s.Effect})
 	}
-	const consequence = "Records from the new offset on are delivered again, also finished ones, and their delivery counts begin at 0. " +
-		"Dead letters that are not written yet are given up."
-	return web.Plan{Preview: resetPreview(changes, consequence), Button: "Reset queue", Destroys: name, Check: check, Next: address("/queue", name),
-		Commands: []web.Command{web.Gregor("share reset", name).Flag("offsets", exactOffsets(changes).Lists()...)}}, nil
-}
-
-func changesOf(starts []share.Start) (changes []offsetChange) {
-	for _, s := range starts {
-		changes = append(changes, offsetChange{ids.TopicPartition{Topic: s.Topic, Partition: s.Partition}, s.Previous, s.Start, s.End, ""})
-	}
-	return changes
+	plan := web.Plan{Preview: resetPreview(changes, timeNotes(results[0].Consequences)), Button: "Reset queue", Next: address("/queue", q.Group)}
+	return web.Previewed(r, plan, web.Gregor("share reset", q.Group).Flag("offsets", exactOffsets(changes).Lists()...), q.Group)
 }

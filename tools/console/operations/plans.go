@@ -1,10 +1,13 @@
 package operations
 
 import (
+	"context"
 	"maps"
 	"slices"
 	"strconv"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor/controller/balance"
 	"github.com/gregorbroker/gregor/tools/admin/cluster"
@@ -122,7 +125,21 @@ func planJob(r *web.Request, job moves.Job, c web.Command, button, next string) 
 	if p.Changes() && (chosen.partial || !p.NeedsPartial) {
 		plan.Commands = []web.Command{c.Flag("throttle", throttleOf(r)).Switch("partial", chosen.partial).Switch("execute", true)}
 	}
+	if len(job.Drain) > 0 && plan.Commands != nil {
+		plan.Check = func(ctx context.Context, cl *kgo.Client) error { return job.CheckPreview(ctx, cl, p) }
+	}
 	return plan, nil
+}
+
+func uncordonForm(r *web.Request) (web.View, error) {
+	id, err := brokerOf(r)
+	return web.View{Title: "Uncordon broker " + web.ID(id), Parents: []web.Link{web.Moves}}, err
+}
+
+func planUncordon(r *web.Request) (web.Plan, error) {
+	id, _ := brokerOf(r) // the form has checked it
+	c := web.Gregor("logdir uncordon").Flag("broker", web.ID(id))
+	return web.Previewed(r, web.Plan{Preview: uncordonPreview(id), Button: "Uncordon broker", Next: web.Moves.URL}, c, "")
 }
 
 func bytesToCopy(p *moves.Preview) (sum int64) {

@@ -37,6 +37,7 @@ func Add(s *web.Site) {
 	s.Page("/moves", listMoves)
 	s.Action("/moves/balance", web.Action{Form: balanceForm, Plan: planBalance, Needs: alter})
 	s.Action("/moves/drain", web.Action{Form: drainForm, Plan: planDrain, Needs: alter})
+	s.Action("/moves/uncordon", web.Action{Form: uncordonForm, Plan: planUncordon, Needs: alterConfigs})
 	s.Action("/moves/replicas", web.Action{Form: replicasForm, Plan: planReplicas, Needs: alter})
 	s.Action("/moves/throttle", web.Action{Form: throttleForm, Plan: planThrottle, Needs: alterConfigs})
 	s.Action("/moves/clear-throttles", web.Action{Form: clearThrottlesForm, Plan: planClearThrottles, Needs: alterConfigs})

@@ -121,7 +121,7 @@ func planAbort(r *web.Request) (web.Plan, error) {
 	}
 	return web.Plan{
 		Preview:  abortPreview(r, t, err),
-		Commands: []web.Command{web.Gregor("txn abort", t.ID).Flag("started-ms", web.ID(t.StartedMs))},
+		Commands: []web.Command{web.Gregor("txn abort", t.ID).Flag("started-ms", web.ID(t.StartedMs)).Switch("execute", true)},
 		Check:    func(ctx context.Context, cl *kgo.Client) error { return txn.CheckOngoing(ctx, cl, t.ID, t.StartedMs) },
 		Button:   "Abort transaction", Destroys: t.ID, Next: web.Transactions.URL,
 	}, nil
@@ -171,7 +171,7 @@ func planAbortHanging(r *web.Request) (web.Plan, error) {
 	err = errors.Join(err, txn.AddHeld(r.Context(), r.Client, list))
 	return web.Plan{
 		Preview:  abortPreview(r, list[0], web.Explained(r, "txn list", err)),
-		Commands: []web.Command{web.Gregor("txn abort").Flag("hanging", web.ID(id))},
+		Commands: []web.Command{web.Gregor("txn abort").Flag("hanging", web.ID(id)).Switch("execute", true)},
 		Check:    check, Button: "Abort transaction", Destroys: web.ID(id), Next: web.Transactions.URL,
 	}, nil
 }

@@ -2,11 +2,7 @@ package parts
 
 import (
 	"cmp"
-	"math"
 	"slices"
-	"strconv"
-	"strings"
-	"time"
 
 	"github.com/a-h/templ"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -88,24 +84,6 @@ func Meaning(of kmsg.ConfigResourceType, key string) string {
 func inheritedFrom(e config.Entry) string {
 	if len(e.Synonyms) > 0 && e.Synonyms[0].Key != e.Key && e.Source != "DEFAULT_CONFIG" {
 		return e.Synonyms[0].Key
-	}
-	return ""
-}
-
-// inUnits returns a time or size as people read it, or "" if the value is readable already.
-func inUnits(key, value string) string {
-	n, err := strconv.ParseInt(value, 10, 64)
-	switch {
-	case err != nil:
-		return ""
-	case n == math.MaxInt64, n == -1 && strings.Contains(key, "retention"):
-		return config.NoLimit
-	case n < 1000:
-		return ""
-	case strings.HasSuffix(key, ".ms") && n <= math.MaxInt64/int64(time.Millisecond):
-		return web.Duration(time.Duration(n) * time.Millisecond)
-	case strings.HasSuffix(key, ".bytes"):
-		return web.Bytes(n)
 	}
 	return ""
 }

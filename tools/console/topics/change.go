@@ -1,7 +1,6 @@
 package topics
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -9,7 +8,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor/tools/admin/config"
+	"github.com/gregorbroker/gregor/tools/admin/consequence"
 	"github.com/gregorbroker/gregor/tools/admin/topic"
+	"github.com/gregorbroker/gregor/tools/cli"
 	"github.com/gregorbroker/gregor/tools/console/parts"
 	"github.com/gregorbroker/gregor/tools/console/web"
 )
@@ -46,11 +47,15 @@ func planGrow(r *web.Request) (web.Plan, error) {
 	if int(to) <= len(t.Partitions) {
 		return web.Plan{}, web.Invalid("Enter a number above %d, which the topic has now.", len(t.Partitions))
 	}
-	if err := topic.Grow(r.Context(), r.Client, name, int32(to), topic.How{ValidateOnly: true}); err != nil {
-		return web.Plan{}, web.Explained(r, "topic add-partitions", err)
+	c := web.Gregor("topic add-partitions", name).Flag("to", flagOf(to))
+	planned, err := web.Ask[cli.TopicResult](r, c.Switch("dry-run", true))
+	if err != nil {
+		return web.Plan{}, err
 	}
-	return web.Plan{Preview: growPreview(len(t.Partitions), to), Button: "Add partitions", Next: web.TopicURL(name),
-		Commands: []web.Command{web.Gregor("topic add-partitions", name).Flag("to", flagOf(to))}}, nil
+	if planned[0].Consequences.Has(consequence.Reorders) {
+		c = c.Flag("confirm-reordering", name)
+	}
+	return web.Previewed(r, web.Plan{Preview: growPreview(len(t.Partitions), to), Button: "Add partitions", Next: web.TopicURL(name)}, c, name)
 }
 
 // entryOf returns the configuration that the parameter key names.
@@ -90,14 +95,9 @@ func planChange(r *web.Request) (web.Plan, error) {
 	if value, err = config.PlainValue(old.Key, value); err != nil {
 		return web.Plan{}, web.Invalid("%v", err)
 	}
-	next := config.Synonym{Value: &value, Source: "DYNAMIC_TOPIC_CONFIG"}
 	c := web.Gregor("config set", "topic", name, old.Key+"="+value)
 	if r.Field("unset") != "" {
-		next, _ = old.Inherited()
-		next.Source = cmp.Or(next.Source, parts.FromBrokers)
 		c = web.Gregor("config unset", "topic", name, old.Key)
-	} else if err := config.Validate(r.Context(), r.Client, resourceOf(r), map[string]string{old.Key: value}); err != nil {
-		return web.Plan{}, web.Explained(r, "config set", err)
 	}
-	return web.Plan{Preview: changePreview(old, next), Commands: []web.Command{c}, Button: "Change configuration", Next: web.TopicURL(name) + "/config"}, nil
+	return web.Previewed(r, web.Plan{Button: "Change configuration", Next: web.TopicURL(name) + "/config"}, c, name)
 }

@@ -5,9 +5,7 @@ import (
 	"time"
 
 	"github.com/gregorbroker/gregor/tools/admin"
-	"github.com/gregorbroker/gregor/tools/admin/activity"
 	"github.com/gregorbroker/gregor/tools/admin/topic"
-	"github.com/gregorbroker/gregor/tools/console/parts"
 	"github.com/gregorbroker/gregor/tools/console/web"
 )
 
@@ -21,9 +19,9 @@ func planDelete(r *web.Request) (web.Plan, error) {
 	if err != nil {
 		return web.Plan{}, err
 	}
-	users := activity.Read(r.Context(), r.Client, []topic.Topic{*d.Topic})[0].BeforeDeletion()
-	return web.Plan{Preview: deletePreview(name, d.Internal, len(d.Partitions), d.records, d.bytes, d.remoteSize(), users), Commands: []web.Command{web.Gregor("topic delete", name)},
-		Button: "Delete topic", Destroys: name, Check: parts.IsSameTopic(name, d.ID), Next: web.Topics.URL}, nil
+	plan := web.Plan{Preview: deletePreview(len(d.Partitions), d.bytes, d.remoteSize()), Button: "Delete topic", Next: web.Topics.URL,
+		Destroys: name, IsUndoable: true}
+	return web.Previewed(r, plan, web.Gregor("topic delete", name), name)
 }
 
 func emptyForm(r *web.Request) (web.View, error) {
@@ -33,19 +31,14 @@ func emptyForm(r *web.Request) (web.View, error) {
 // planEmpty names the present ends, so that records that arrive after the preview are kept.
 func planEmpty(r *web.Request) (web.Plan, error) {
 	name := nameOf(r)
-	var partitions []topic.Emptied
-	t, err := lookUp(r.Context(), r.Client, name)
-	if err == nil {
-		partitions, err = topic.PlanEmpty(r.Context(), r.Client, name, nil, time.Time{})
-	}
+	partitions, err := topic.PlanEmpty(r.Context(), r.Client, name, nil, time.Time{})
 	if err != nil {
 		return web.Plan{}, web.Explained(r, "topic empty", err)
 	}
 	var ends []string
-	var records int64
 	for _, p := range partitions {
-		ends, records = append(ends, admin.OffsetText(p.Before)), records+p.Records
+		ends = append(ends, admin.OffsetText(p.Before))
 	}
-	return web.Plan{Preview: emptyPreview(name, records), Button: "Empty topic", Destroys: name, Check: parts.IsSameTopic(name, t.ID), Next: web.TopicURL(name),
-		Commands: []web.Command{web.Gregor("topic empty", name).Flag("before", strings.Join(ends, ",")).Switch("execute", true)}}, nil
+	plan := web.Plan{Preview: emptyPreview(), Button: "Empty topic", Next: web.TopicURL(name)}
+	return web.Previewed(r, plan, web.Gregor("topic empty", name).Flag("before", strings.Join(ends, ",")), name)
 }

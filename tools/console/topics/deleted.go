@@ -1,6 +1,7 @@
 package topics
 
 import (
+	"errors"
 	"strings"
 
 	"github.com/gregorbroker/gregor/tools/admin/topic"
@@ -26,7 +27,9 @@ func undeleteForm(r *web.Request) (web.View, error) {
 
 func planUndelete(r *web.Request) (web.Plan, error) {
 	u, err := topic.PlanUndelete(r.Context(), r.Client, r.FormValue("topic"), topic.UndeleteOptions{ID: r.FormValue("id"), As: strings.TrimSpace(r.FormValue("as"))})
-	if err != nil {
+	if errors.Is(err, topic.ErrNameTaken) {
+		return web.Plan{}, web.Invalid("Another topic has this name, perhaps because a client has created it again. Choose another name, or first delete that topic.")
+	} else if err != nil {
 		return web.Plan{}, web.Explained(r, "topic undelete", err)
 	}
 	run := web.Gregor("topic undelete", u.Topic).Flag("id", u.ID).Flag("as", u.As).Switch("accept-loss", len(u.Losses) > 0).Switch("execute", true)

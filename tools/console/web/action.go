@@ -39,6 +39,8 @@ type Plan struct {
 	Button   string    // such as "Create topic"
 	// Destroys is a name that the user must type, if the action cannot be undone.
 	Destroys string
+	// IsUndoable asks for that name although the action can be undone for a time.
+	IsUndoable bool
 	// Check runs before the commands, and fails if the preview is outdated. It may be nil.
 	Check func(context.Context, *kgo.Client) error
 	// Next is the page that shows the result.

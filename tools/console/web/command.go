@@ -123,9 +123,13 @@ func (s *Site) run(ctx context.Context, u *User, state *health.State, c Command,
 
 // Ask runs a command that changes nothing, and returns its JSON output. It returns a partial result with its error.
 // The command opens its own connections, so a list that must be fast calls the command's functions with r.Client.
-func Ask[T any](r *Request, c Command) (out []T, _ error) {
+func Ask[T any](r *Request, c Command) ([]T, error) {
+	return decodeOutput[T](r.Context(), r.Site, r.User, r.Health(), c)
+}
+
+func decodeOutput[T any](ctx context.Context, s *Site, u *User, state *health.State, c Command) (out []T, _ error) {
 	var stdout bytes.Buffer
-	err := r.Site.run(r.Context(), r.User, r.Health(), c.Flag("output", "json"), &stdout, io.Discard)
+	err := s.run(ctx, u, state, c.Flag("output", "json"), &stdout, io.Discard)
 	for decoder := json.NewDecoder(&stdout); decoder.More(); {
 		var one T
 		if bad := decoder.Decode(&one); bad != nil {

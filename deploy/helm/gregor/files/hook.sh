@@ -107,7 +107,7 @@ apply_declared() {
     ! gregor apply /tmp/declared.yaml --keep-layout --execute "$@" || return 0
     sleep $pause
   done
-  fail 'correct the values topics, acls and prune, or the Secret of auth.secret'
+  fail 'correct the values topics, acls, prune and confirm, or the Secret of auth.secret'
 }
 
 after() {

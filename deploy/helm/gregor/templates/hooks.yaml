@@ -69,8 +69,15 @@ serviceAccountName: {{ last . | quote }}
 containers:
   - name: gregor
     command: [bash, /etc/gregor/hook.sh, {{ $step }}]
-    {{- if and (eq $step "after") ($root.Values.prune).kinds }}
-    args: {{ list (print "--prune=" (join "," $root.Values.prune.kinds)) (print "--scope=" (join "," $root.Values.prune.scope)) | toJson }}
+    {{- $args := list }}
+    {{- if ($root.Values.prune).kinds }}
+    {{- $args = list (print "--prune=" (join "," $root.Values.prune.kinds)) (print "--scope=" (join "," $root.Values.prune.scope)) }}
+    {{- end }}
+    {{- range $kind, $topics := $root.Values.confirm }}
+    {{- if $topics }}{{ $args = append $args (print "--confirm-" $kind "=" (join "," $topics)) }}{{ end }}
+    {{- end }}
+    {{- if and (eq $step "after") $args }}
+    args: {{ toJson $args }}
     {{- end }}
     {{- include "gregor.nodeContainer" $root | nindent 4 }}
       - {name: gregor-installed, mountPath: /etc/gregor-installed}

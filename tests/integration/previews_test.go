@@ -1,0 +1,160 @@
+//go:build synctests
+
+package integration
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tools/admin/consequence"
+)
+
+// says expects an output that matches. The error of the command, or <nil>, is at its end.
+func (c *previewCluster) says(user, line, want string) {
+	c.T.Helper()
+	out, err := c.try(user, line)
+	if out = fmt.Sprint(out, err); !regexp.MustCompile("(?s)" + want).MatchString(out) {
+		c.T.Fatalf("%s runs %s: want %s, got\n%s", user, line, want, out)
+	}
+	time.Sleep(time.Second) // until all brokers show a change
+}
+
+func (c *previewCluster) write(topic string, n int, age time.Duration) {
+	for range n {
+		c.Must(c.Client.ProduceSync(c.Ctx, &kgo.Record{Topic: topic, Key: []byte("k"), Timestamp: time.Now().Add(-age)}).FirstErr())
+	}
+}
+
+const needsExecute = `nothing was changed, because this cannot be undone: add --execute`
+
+func TestScriptsNeedExecuteOnlyToLoseRecords(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		c := startPreviews(t, rig.Options{}, "Describe", "AlterConfigs")
+		c.must("topic create empty full compacted --partitions 1")
+		c.says("team", "config set topic empty retention.ms=1h cleanup.policy=compact,delete", `<nil>`)
+		c.says("team", "config set topic compacted cleanup.policy=compact", `<nil>`)
+		c.write("full", 3, 2*time.Hour)
+		c.write("compacted", 3, 2*time.Hour)
+		c.says("team", "config set topic compacted retention.ms=1h", `^Cluster [^\n]*\n1 configuration changed\n<nil>`)
+		c.says("team", "config set topic compacted cleanup.policy=compact,delete", `older than 1 h.*up to 3 records.*`+needsExecute)
+		c.says("team", "config set topic full retention.ms=30d", `<nil>`)
+		c.says("team", "config set topic full retention.ms=1d", `no record yet.*`+needsExecute)
+		c.says("team", "config set topic full retention.ms=1d --execute", `<nil>`)
+		c.says("team", "config unset topic full retention.ms --dry-run", `^retention.ms changes from 1 d to 7 d.\n1 configuration would`)
+		c.says("team", "config set topic full retention.bytes=10", `exceeds 10 B. That is up to \d+ B now.*`+needsExecute)
+		c.says("team", "config set topic full cleanup.policy=compact", `Compaction deletes.*up to 3 records.*`+needsExecute)
+		c.says("team", "topic delete full --dry-run", `^topic full: TOPIC_AUTHORIZATION_FAILED`)
+		c.says("admin", "topic delete full", `full: deleted\n<nil>`)
+		c.says("admin", "topic delete full --purge", `can no longer be undeleted.*`+needsExecute)
+
+		c.says("admin", "config set broker log.retention.ms=30d", `from 7 d to 30 d.*Unlike the default retention.*`+needsExecute)
+		c.says("admin", "config set broker log.retention.ms=30d --execute", `<nil>`)
+		c.says("admin", "config set broker 1 log.retention.ms=40d", `<nil>`)
+		c.says("admin", "config set broker log.retention.ms=35d", `<nil>`)
+		c.says("admin", "config unset broker 1 log.retention.ms", `from 40 d to 35 d.*`+needsExecute)
+		c.says("admin", "config set broker gregor.topic.undelete.ms=0", `<nil>`)
+		c.says("admin", "topic delete compacted", `with 3 records.*gregor.topic.undelete.ms is 0.*`+needsExecute)
+	})
+}
+
+func TestPreviewOfADeletionAsksTheController(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		c := startPreviews(t, rig.Options{Nodes: 1, Controllers: 1, SchemaRegistry: true,
+			NodeProperties: map[int]map[string]string{2: {"gregor.topic.undelete.ms": "7200000"}}})
+		c.must("topic create t")
+		c.says("admin", "topic delete t absent --dry-run", `You can undelete it for 2 h.*t: would be deleted\ntopic absent: UNKNOWN_TOPIC`)
+		c.Until("_schemas exists", func() bool {
+			_, err := c.try("admin", "topic describe _schemas")
+			return err == nil
+		})
+		c.says("admin", "topic delete _schemas --dry-run", `^topic _schemas: POLICY_VIOLATION.*protected`)
+		c.says("admin", "topic add-partitions t --to 100000", `INVALID_PARTITIONS.*at most 10,000 partitions`)
+	})
+}
+
+func TestAuditTopicIsNotRenamed(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		c := startPreviews(t, rig.Options{Properties: map[string]string{"gregor.audit.log.topic": "audit"}})
+		c.Until("the audit topic exists", func() bool {
+			_, err := c.try("admin", "topic describe audit")
+			return err == nil
+		})
+		c.says("admin", "topic rename audit other", `write their audit log to audit`)
+	})
+}
+
+func TestGrowthAndPruningNeedTheirOwnConfirmation(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "cluster.yaml")
+	rig.Must(t, os.WriteFile(file, []byte("topics: [{name: jobs, partitions: 3}]"), 0o600))
+	rig.Run(t, func(t *testing.T) {
+		c := startPreviews(t, rig.Options{})
+		c.must("topic create jobs --partitions 1 --config retention.ms=-1")
+		c.must("share create workers jobs --order key")
+		c.write("jobs", 2, 0)
+		c.says("admin", "topic add-partitions jobs --to 2 --execute", `read in order by workers.*nothing was changed.*--confirm-reordering jobs$`)
+		c.says("admin", "topic add-partitions jobs --to 2 --confirm-reordering jobs", `jobs: has 2 partitions\n<nil>`)
+		apply := "apply " + file + " --prune settings --scope jobs --execute"
+		c.says("admin", apply, `ORDER OF A QUEUE.*CAN DELETE RECORDS.*--confirm-deletion jobs\n.*--confirm-reordering jobs$`)
+		c.says("admin", apply+" --confirm-deletion jobs", `nothing was changed.*--confirm-reordering jobs$`)
+		c.says("admin", apply+" --confirm-reordering jobs", `nothing was changed.*--confirm-deletion jobs$`)
+		c.says("admin", apply+" --confirm-reordering jobs --confirm-deletion jobs", `Applied 2 changes`)
+	})
+}
+
+func TestDrainSaysThatItsCordonPreventsNewTopics(t *testing.T) {
+	for factor, want := range map[string]string{"3": "Topics can no longer be created with the default of 3 replicas", "": "New topics get at most 2 replicas"} {
+		rig.Run(t, func(t *testing.T) {
+			o := rig.Options{Nodes: 3, Properties: map[string]string{}}
+			if factor != "" {
+				o.Properties["default.replication.factor"] = factor
+			}
+			c := startPreviews(t, o)
+			c.must("topic create wide --replicas 3")
+			c.must("topic create narrow --replicas 1 --partitions 3")
+			c.says("admin", "cluster drain 3", want+`. Partitions can no longer be added to 1 topic`)
+			c.says("admin", "cluster drain 3 --execute --partial", `Broker 3 is cordoned`)
+			time.Sleep(10 * time.Second)
+			if _, err := c.try("admin", "topic create new"); (err != nil) != (factor != "") {
+				t.Errorf("with the factor %q, a new topic gets %v", factor, err)
+			}
+			c.says("admin", "topic add-partitions wide --to 2", `INVALID_REPLICATION_FACTOR`)
+		})
+	}
+}
+
+func TestPreviewIsOutdatedOnlyByWorseConsequences(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		c := startPreviews(t, rig.Options{})
+		c.must("topic create t --partitions 1")
+		c.write("t", 100, 0)
+		after := func(line string, change func(), isOutdated bool) {
+			t.Helper()
+			shown, err := c.preview("admin", line)
+			c.Must(err)
+			change()
+			c.settle()
+			now, err := c.preview("admin", line)
+			c.Must(err)
+			if err := now.CheckAgainst(shown); errors.Is(err, consequence.ErrOutdated) != isOutdated {
+				t.Errorf("%s: %v\n%+v\n%+v", line, err, shown, now)
+			}
+		}
+		after("topic delete t", func() { c.write("t", 5, 0) }, false)
+		after("topic delete t", func() { c.write("t", 50, 0) }, true)
+		after("topic delete t", func() { c.must("config set broker gregor.topic.undelete.ms=30min") }, true)
+		after("topic delete t", func() { c.must("config set broker gregor.topic.undelete.ms=2h") }, false)
+		after("config set topic t retention.ms=30d", func() { c.must("config set topic t segment.ms=1d") }, false)
+		after("config set topic t retention.ms=30d", func() { c.must("config set topic t retention.ms=-1") }, true)
+		after("topic add-partitions t --to 9", func() { c.must("share create q t --order key --from earliest") }, true)
+		after("share reset q --offsets t:0=10", func() { c.write("t", 5, 0) }, false)
+		after("share reset q --offsets t:0=10", func() { c.must("share reset q --to 20 --execute") }, true)
+	})
+}

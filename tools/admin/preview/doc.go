@@ -1,0 +1,10 @@
+// Package preview computes the consequences of changes to topics, settings and groups. They depend on several subjects, such as
+// the queues that read a topic, so this package is above those. It changes nothing.
+//
+//	settings   validates edits, and names the values that they replace
+//	limits     decides which of these values let the brokers delete more (pure)
+//	records    counts the records that such a value deletes
+//	deletion   asks the controller whether a topic can be deleted, and for how long it is kept
+//	groups     adds the offsets and internal topics that the deletion of a group removes
+//	growth     finds the queues and keys that further partitions disturb
+package preview

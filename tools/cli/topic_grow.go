@@ -1,0 +1,101 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregorbroker/gregor/tools/admin/consequence"
+	"github.com/gregorbroker/gregor/tools/admin/preview"
+	"github.com/gregorbroker/gregor/tools/admin/topic"
+	"github.com/gregorbroker/gregor/tools/cli/command"
+	"github.com/gregorbroker/gregor/tools/human"
+)
+
+const confirmReorderingHelp = "`names` of the topics that may get partitions although a queue reads them in order, comma separated"
+
+// topicGrowth is one run of gregor topic add-partitions.
+type topicGrowth struct {
+	names     []string
+	to        int32
+	confirmed []string
+}
+
+func newTopicGrowCommand(o *Options, named cobra.PositionalArgs, complete cobra.CompletionFunc) *cobra.Command {
+	var g topicGrowth
+	cmd := &cobra.Command{
+		Use: "add-partitions TOPIC... --to NUMBER", Short: "Increase the partition count; keys may then map to different partitions", Args: named,
+		Long: `Increase the partition count. Keys may then map to different partitions.
+
+That breaks the order of a queue, so such a topic needs a yes at a terminal, or
+--confirm-reordering. --execute alone is not enough.`,
+		Example: "  gregor topic add-partitions orders --to 24 -b broker:9092", ValidArgsFunction: complete,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if g.to < 1 {
+				return human.Usage("specify the new partition count with --to")
+			}
+			g.names = args
+			WarnOfInternalTopics(cmd, args...)
+			return Show(cmd, o, func(ctx context.Context, cl *kgo.Client) ([]TopicResult, error) {
+				return g.guarded(ctx, cmd, o, cl)
+			}, printTopicResults)
+		},
+	}
+	cmd.Flags().Int32Var(&g.to, "to", 0, "new total `number` of partitions")
+	cmd.Flags().StringSliceVar(&g.confirmed, "confirm-reordering", nil, confirmReorderingHelp)
+	return command.Acts(cmd)
+}
+
+func (g *topicGrowth) guarded(ctx context.Context, cmd *cobra.Command, o *Options, cl *kgo.Client) ([]TopicResult, error) {
+	change := previewed[TopicResult]{question: "Add the partitions?", asksOnlyIfFinal: true, run: g.run, consequences: TopicResult.consequences}
+	if command.DryRun(cmd) || command.Asks(cmd) && len(g.confirmed) == 0 {
+		return change.guarded(cmd, o)(ctx, cl)
+	}
+	planned, list, err := change.preview(ctx, cl)
+	if len(planned) == 0 {
+		return nil, err
+	}
+	printConsequences(cmd, slices.DeleteFunc(slices.Clone(list), func(c consequence.Consequence) bool { return c.Kind == consequence.Replaces }))
+	if err := checkReorderings(list, g.confirmed); err != nil {
+		return nil, err
+	}
+	if list.IsFinal() {
+		if err := command.Require(cmd, change.question); err != nil {
+			return nil, err
+		}
+	}
+	return g.run(ctx, cl, false)
+}
+
+func (g *topicGrowth) run(ctx context.Context, cl *kgo.Client, dryRun bool) ([]TopicResult, error) {
+	has := "has"
+	var consequences map[string]consequence.List
+	if dryRun {
+		has = "would have"
+		consequences = preview.Growth(ctx, cl, g.names...)
+	}
+	return forEachTopic(ctx, cl, g.names, func(name string) (TopicResult, error) {
+		err := topic.Grow(ctx, cl, name, g.to, topic.How{ValidateOnly: dryRun})
+		return TopicResult{Topic: name, Result: fmt.Sprintf("%s %d partitions", has, g.to), Consequences: consequences[name]}, err
+	})
+}
+
+// checkReorderings returns an error unless the user has named each topic in which a queue can lose its order.
+func checkReorderings(list consequence.List, confirmed []string) error {
+	var missing []string
+	for _, c := range list {
+		isConfirmed := slices.ContainsFunc(confirmed, func(name string) bool { return strings.TrimSpace(name) == c.Subject })
+		if c.Kind == consequence.Reorders && !isConfirmed {
+			missing = append(missing, c.Subject)
+		}
+	}
+	if missing == nil {
+		return nil
+	}
+	return fmt.Errorf("nothing was changed, because new partitions can break the order of a queue: "+
+		"let its workers finish, and add --confirm-reordering %s", strings.Join(missing, ","))
+}
