@@ -325,7 +325,7 @@ func TestMirrorTagFencesEachRequest(t *testing.T) {
 			t.Errorf("the queue begins at %d", got[0].Offset)
 		}
 
-		c.run("config unset topic t cleanup.policy", 0, ``)
+		c.run("config unset topic t cleanup.policy --execute", 0, ``)
 		closeWith(c.Rig, "t", "there")
 		for _, name := range []string{"DeleteRecords", "OffsetCommit", "CreatePartitions"} {
 			wantRefusal(t, name+" without a tag", kerr.ErrorForCode(taggedRequests[name](c.Rig, kmsg.Tags{}, 3)), nil)

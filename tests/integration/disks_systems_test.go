@@ -53,7 +53,7 @@ func TestNameThatDiffersInCaseIsRefused(t *testing.T) {
 		c.run("create Orders", "")
 		c.expect("Orders", "0!")
 		c.refused("undelete orders --execute", "'Orders'")
-		c.run("delete Orders", "")
+		c.run("delete Orders --execute", "")
 		c.run("undelete orders --execute", "")
 		c.expect("orders", "0a 1!")
 	})
@@ -88,7 +88,7 @@ func TestSharedFolderStaysWithItsFirstTopic(t *testing.T) {
 		}))
 		c.Restart(1)
 		awaitDoctorText(c.Rig, `(?s)refuses to open 1.*Orders-0.*orders-0`)
-		c.run("delete Orders", "")
+		c.run("delete Orders --execute", "")
 		c.Until("doctor has forgotten the log", func() bool {
 			out, _ := c.CommandAt(1, cli.DoctorCommand())
 			return !strings.Contains(out, "Orders")
@@ -171,9 +171,9 @@ func stallFetch(c *rig.Rig) (readRest func()) {
 
 func TestOpenFilesDoNotHurtOnWindows(t *testing.T) {
 	for name, command := range map[string]string{
-		"compaction": "set topic t cleanup.policy=compact",
+		"compaction": "set topic t cleanup.policy=compact --execute",
 		"retention":  "set topic t retention.bytes=1 --execute",
-		"deletion":   "delete t",
+		"deletion":   "delete t --execute",
 	} {
 		for _, scanned := range []string{"nothing", "checkpoint", ".log", "index"} {
 			t.Run(name+"/scanned-"+scanned, func(t *testing.T) {
@@ -205,7 +205,7 @@ func shrinkBesideReaders(t *testing.T, command, scanned string) {
 		release()
 		close(released)
 	})
-	if command == "delete t" {
+	if strings.HasPrefix(command, "delete t") {
 		c.run(command, "")
 	} else {
 		_, err := c.CommandAt(1, cli.ConfigCommand(), strings.Fields(command)...)

@@ -93,7 +93,7 @@ func runAdvice(c *rig.Rig, out string, cmd *cobra.Command, prefix string) {
 	if quoted == nil {
 		c.T.Fatalf("want gregor %s %s in:\n%s", cmd.Name(), prefix, out)
 	}
-	_, err := c.CommandAt(1, cmd, strings.Fields(quoted[1])...)
+	_, err := c.CommandAt(1, cmd, append(strings.Fields(quoted[1]), "--execute")...) // stands for the yes at a terminal
 	c.Must(err)
 }
 

@@ -50,7 +50,7 @@ func startPreviews(t *testing.T, o rig.Options, teamOperations ...string) *previ
 
 func (c *previewCluster) try(user, line string) (string, error) {
 	root := &cobra.Command{}
-	root.AddCommand(cli.TopicCommand(), cli.ConfigCommand(), cli.GroupCommand(), cli.ShareCommand(), cli.ClusterCommand(), cli.ApplyCommand())
+	root.AddCommand(cli.TopicCommand(), cli.ConfigCommand(), cli.GroupCommand(), cli.ShareCommand(), cli.ClusterCommand(), cli.ApplyCommand(), cli.SchemaCommand())
 	root.SetIn(strings.NewReader(""))
 	dialer := &conn.Dialer{Timeout: time.Minute, Connect: c.Dial, Security: &conn.Security{Login: rig.ScramLogin(user, "secret").LogIn}}
 	return rig.CommandWith(c.T, dial.Connection{Brokers: c.Addrs(), Dialer: dialer}, root, strings.Fields(line)...)
@@ -219,8 +219,9 @@ func (c *previewCluster) deleteTopic() {
 		time.Sleep(undo)
 	}
 	_, err := c.try("admin", "topic undelete --execute "+c.topic)
+	c.settle()
 	if (err == nil) != isInTime || isInTime && !maps.Equal(c.records(), before) {
-		c.T.Fatalf("the undeletion gets %v; in time: %v", err, isInTime)
+		c.T.Fatalf("the undeletion gets %v, and %v instead of %v; in time: %v", err, c.records(), before, isInTime)
 	}
 }
 

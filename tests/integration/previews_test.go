@@ -33,7 +33,7 @@ func (c *previewCluster) write(topic string, n int, age time.Duration) {
 	}
 }
 
-const needsExecute = `nothing was changed, because this cannot be undone: add --execute`
+const needsExecute = `nothing was changed, because this can lose data for good: add --execute`
 
 func TestScriptsNeedExecuteOnlyToLoseRecords(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
@@ -66,23 +66,23 @@ func TestScriptsNeedExecuteOnlyToLoseRecords(t *testing.T) {
 }
 
 func TestPreviewOfADeletionAsksTheController(t *testing.T) {
+	schema := filepath.Join(t.TempDir(), "s.avsc")
+	rig.Must(t, os.WriteFile(schema, []byte(`"string"`), 0o600))
 	rig.Run(t, func(t *testing.T) {
 		c := startPreviews(t, rig.Options{Nodes: 1, Controllers: 1, SchemaRegistry: true,
 			NodeProperties: map[int]map[string]string{2: {"gregor.topic.undelete.ms": "7200000"}}})
 		c.must("topic create t")
 		c.says("admin", "topic delete t absent --dry-run", `You can undelete it for 2 h.*t: would be deleted\ntopic absent: UNKNOWN_TOPIC`)
-		c.Until("_schemas exists", func() bool {
-			_, err := c.try("admin", "topic describe _schemas")
-			return err == nil
-		})
+		c.must("schema register s %s", schema)
 		c.says("admin", "topic delete _schemas --dry-run", `^topic _schemas: POLICY_VIOLATION.*protected`)
 		c.says("admin", "topic add-partitions t --to 100000", `INVALID_PARTITIONS.*at most 10,000 partitions`)
 	})
 }
 
 func TestAuditTopicIsNotRenamed(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "audit.log")
 	rig.Run(t, func(t *testing.T) {
-		c := startPreviews(t, rig.Options{Properties: map[string]string{"gregor.audit.log.topic": "audit"}})
+		c := startPreviews(t, rig.Options{Properties: map[string]string{"gregor.audit.log.topic": "audit", "gregor.audit.log.file": file}})
 		c.Until("the audit topic exists", func() bool {
 			_, err := c.try("admin", "topic describe audit")
 			return err == nil
@@ -110,24 +110,22 @@ func TestGrowthAndPruningNeedTheirOwnConfirmation(t *testing.T) {
 }
 
 func TestDrainSaysThatItsCordonPreventsNewTopics(t *testing.T) {
-	for factor, want := range map[string]string{"3": "Topics can no longer be created with the default of 3 replicas", "": "New topics get at most 2 replicas"} {
-		rig.Run(t, func(t *testing.T) {
-			o := rig.Options{Nodes: 3, Properties: map[string]string{}}
-			if factor != "" {
-				o.Properties["default.replication.factor"] = factor
-			}
-			c := startPreviews(t, o)
-			c.must("topic create wide --replicas 3")
-			c.must("topic create narrow --replicas 1 --partitions 3")
-			c.says("admin", "cluster drain 3", want+`. Partitions can no longer be added to 1 topic`)
-			c.says("admin", "cluster drain 3 --execute --partial", `Broker 3 is cordoned`)
-			time.Sleep(10 * time.Second)
-			if _, err := c.try("admin", "topic create new"); (err != nil) != (factor != "") {
-				t.Errorf("with the factor %q, a new topic gets %v", factor, err)
-			}
-			c.says("admin", "topic add-partitions wide --to 2", `INVALID_REPLICATION_FACTOR`)
-		})
+	for factor, want := range map[string]string{"3": "Topics can no longer be created with the default of 3 replicas", "2": "New topics get at most 2 replicas"} {
+		t.Run("factor "+factor, func(t *testing.T) { rig.Run(t, func(t *testing.T) { drainOneOfThree(t, factor, want) }) })
 	}
+}
+
+func drainOneOfThree(t *testing.T, factor, want string) {
+	c := startPreviews(t, rig.Options{Nodes: 3, Properties: map[string]string{"default.replication.factor": factor}})
+	c.must("topic create wide --replicas 3")
+	c.must("topic create narrow --replicas 1 --partitions 3")
+	c.says("admin", "cluster drain 3", want+`. Partitions can no longer be added to 1 topic`)
+	c.says("admin", "cluster drain 3 --execute --partial", `Broker 3 is cordoned`)
+	time.Sleep(10 * time.Second)
+	if _, err := c.try("admin", "topic create new"); (err != nil) != (factor == "3") {
+		t.Errorf("with the factor %q, a new topic gets %v", factor, err)
+	}
+	c.says("admin", "topic add-partitions wide --to 2", `INVALID_REPLICATION_FACTOR`)
 }
 
 func TestPreviewIsOutdatedOnlyByWorseConsequences(t *testing.T) {

@@ -96,7 +96,7 @@ func TestQueueOvertakesManyWaitingJobs(t *testing.T) {
 		c.work(waiting/2, time.Now())
 		c.share("jobs workers", "scheduled")
 		c.share("retry workers jobs 0 1000", "error: ", "not due")
-		c.share("skip workers jobs 0 1000")
+		c.share("skip workers jobs 0 1000 --execute")
 		c.due[1000], c.soon = -1, c.soon-1
 		c.work(waiting/4, time.Now())
 		old := c.LeaderOf("jobs", 0)

@@ -87,7 +87,7 @@ func TestQueueScheduleMeetsOrder(t *testing.T) {
 		c.wantLetters("cd", "gregor-deliver-at is neither")
 		c.share("jobs workers", "0 0 a scheduled")
 		c.share("retry workers jobs 0 0", "error: ", "not due")
-		c.share("skip workers jobs 0 0")
+		c.share("skip workers jobs 0 0 --execute")
 		c.poll("x", 4)
 		c.ConfigureGroup(c.group, deliverAtSetting, "false")
 		c.poll("x", 1, 5)

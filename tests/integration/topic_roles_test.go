@@ -43,7 +43,7 @@ func TestATopicWithARoleIsNeverUnused(t *testing.T) {
 			"letters":                     "It gets the dead letters of senders.",
 			"my-app-all-counts-changelog": "It stores state of the streams application my-app.",
 		} {
-			s.topic("delete --dry-run "+name, 0, "^"+name+": "+role+"\n"+name+": would be deleted")
+			s.topic("delete --dry-run "+name, 0, "\n"+role+"\n"+name+": would be deleted")
 		}
 		s.topic("describe letters", 0, `\nIt gets the dead letters of senders`)
 

@@ -59,7 +59,7 @@ func TestUsesOfATopicSurviveARestartAFailoverAndACrash(t *testing.T) {
 		s.Restart(1)
 		s.Must(s.WaitInSync(s.Ctx))
 		s.topic("describe t", 0, `SIZE\nt [^\n]* B\n.*LAG\ng +classic +0 +2\n.*second +\d+s ago +-\n[^\n\x1b]*first[^\n\x1b]* ago +-\n\nThe brokers have observed all`)
-		s.topic("delete t --dry-run", 0, `t: It was written \d+s ago by user ANONYMOUS with client id second.*groups are g \(0 members, lag 2\).*would be deleted`)
+		s.topic("delete t --dry-run", 0, `\nIt was written \d+s ago by user ANONYMOUS with client id second.*groups are g \(0 members, lag 2\).*would be deleted`)
 
 		time.Sleep(6 * time.Minute)
 		s.wantUnused("5m", "idle t", 0, nothingElse)

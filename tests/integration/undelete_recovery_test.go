@@ -66,7 +66,7 @@ func TestTopicsThatWaitInACopyCanReturnAfterALongOutage(t *testing.T) {
 			c.CreateTopic(name, nil, []int32{1, 2})
 			c.write(name, "a")
 		}
-		c.run("delete expires returned waits", "")
+		c.run("delete expires returned waits --execute", "")
 		older := quorum.metadataOf(3)
 		c.run("undelete returned --execute", "undeleted")
 		c.write("returned", "b")
@@ -97,10 +97,10 @@ func TestRecoveryKeepsTieredTopicsThatWait(t *testing.T) {
 		}
 		fill("known")
 		fill("waits")
-		u.run("delete waits", "")
+		u.run("delete waits --execute", "")
 		older := quorum.metadataOf(1)
 		fill("unknown")
-		u.run("delete known unknown", "")
+		u.run("delete known unknown --execute", "")
 
 		quorum.recoverFromOlder(older, 1, 40*time.Second)
 		c.expectRecords("known", 0)

@@ -104,6 +104,10 @@ func compare(edit Edit, r kmsg.DescribeConfigsResponseResource) Comparison {
 			continue
 		}
 		before, afterRemoval := valuesOf(edit.Resource, entry)
+		if entry.Name == prop.LogRetentionMs.Name() {
+			static := staticRetentionMs(r)
+			before, afterRemoval = cmp.Or(before, static), cmp.Or(afterRemoval, static)
+		}
 		if value, isKnown := inherited.Values[entry.Name]; isKnown {
 			afterRemoval = &value
 		}
@@ -123,6 +127,17 @@ func compare(edit Edit, r kmsg.DescribeConfigsResponseResource) Comparison {
 		}
 	}
 	return c
+}
+
+// staticRetentionMs returns the retention of a broker without log.retention.ms. A default is no synonym of that key.
+func staticRetentionMs(r kmsg.DescribeConfigsResponseResource) *string {
+	values := Values(&r)
+	for _, key := range []string{prop.LogRetentionMinutes.Name(), prop.LogRetentionHours.Name()} {
+		if value, isSet := values[key]; isSet {
+			return inUnitOf(prop.LogRetentionMs.Name(), kmsg.DescribeConfigsResponseResourceConfigConfigSynonym{Name: key, Value: &value})
+		}
+	}
+	return nil
 }
 
 func (e Effective) add(key string, value *string) {

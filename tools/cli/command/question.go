@@ -53,7 +53,7 @@ func Confirm(cmd *cobra.Command, question string) error {
 }
 
 // ErrUnconfirmed means that a script has omitted --execute for a change that loses data for good.
-var ErrUnconfirmed = errors.New("nothing was changed, because this cannot be undone: add --execute to make the change")
+var ErrUnconfirmed = errors.New("nothing was changed, because this can lose data for good: add --execute to confirm it")
 
 // Require is Confirm for a change that loses data for good. Where nobody can be asked, it needs --execute.
 func Require(cmd *cobra.Command, question string) error {
