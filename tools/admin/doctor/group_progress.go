@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor/internal/sleep"
 	"github.com/gregorbroker/gregor/protocol/extensions"
@@ -38,16 +39,28 @@ type (
 func (e *examination) groupProgress(ctx context.Context) {
 	var still, behind []laggingGroup
 	e.lagging = e.laggingGroups(ctx)
+	if len(e.lagging) == 0 {
+		return
+	}
+	cl, err := e.client(avoiding(e.dialer, e.search.Silent), e.answering[0])
+	if !e.answered(progressCheck, err) {
+		return
+	}
+	defer cl.Close()
+	limited, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	standstills := group.Standstills(limited, cl, e.lagging)
 	for _, g := range e.lagging {
-		if part := selectPartitions(g, group.StandsStill); len(part.Partitions) > 0 {
-			still = append(still, part)
+		if partitions := standstills[g.Group]; len(partitions) > 0 {
+			g.Partitions = partitions
+			still = append(still, g)
 		} else if part := selectPartitions(g, isBehind); len(part.Partitions) > 0 {
 			behind = append(behind, part)
 		}
 	}
 	e.HasWarning = e.HasWarning || len(still)+len(behind) > 0
 	if len(still) > 0 {
-		e.reportStandstills(ctx, e.describeStandstills(ctx, e.largest(still, "make no progress")))
+		e.reportStandstills(ctx, e.describeStandstills(ctx, cl, e.largest(still, "make no progress")))
 	}
 	for _, g := range e.largest(behind, "are behind") {
 		oldest := slices.MaxFunc(g.Partitions, func(a, b laggingPartition) int { return cmp.Compare(a.AgeMs, b.AgeMs) })
@@ -57,8 +70,9 @@ func (e *examination) groupProgress(ctx context.Context) {
 	}
 }
 
+// isBehind includes a partition that waits while its owner reads another one.
 func isBehind(p laggingPartition) bool {
-	return p.AgeMs >= behindAge.Milliseconds() && p.Step > 0 && p.Lag > behindCommits*int64(p.Step)
+	return group.HasWaitedLong(p) || p.AgeMs >= behindAge.Milliseconds() && p.Step > 0 && p.Lag > behindCommits*int64(p.Step)
 }
 
 func selectPartitions(g laggingGroup, keep func(laggingPartition) bool) laggingGroup {
@@ -93,12 +107,7 @@ func (e *examination) largest(groups []laggingGroup, what string) []laggingGroup
 }
 
 // describeStandstills adds what the cluster knows about the members of each group.
-func (e *examination) describeStandstills(ctx context.Context, groups []laggingGroup) []*standstill {
-	cl, err := e.client(avoiding(e.dialer, e.search.Silent), e.answering[0])
-	if !e.answered(progressCheck, err) {
-		return nil
-	}
-	defer cl.Close()
+func (e *examination) describeStandstills(ctx context.Context, cl *kgo.Client, groups []laggingGroup) []*standstill {
 	reads := e.usageByTopic(ctx)
 	all := askEach(e.Report, groups, func(r *Report, g laggingGroup) *standstill {
 		s := &standstill{laggingGroup: g, described: &group.Report{}, clients: e.clients, reads: reads, now: e.now,

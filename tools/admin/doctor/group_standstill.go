@@ -118,7 +118,19 @@ func (s *standstill) problem(p laggingPartition) string {
 	return text
 }
 
+// skipAdvice names a record only if its owner stands still nowhere else. A consumer that fails at one record also
+// leaves its other partitions unread, and their next records are good.
 func (s *standstill) skipAdvice(p laggingPartition) string {
+	owner, _ := s.ownerOf(p)
+	hasOther := slices.ContainsFunc(s.described.Partitions, func(o group.Partition) bool {
+		isOther := func(still laggingPartition) bool {
+			return still != p && still.Topic == o.Topic && still.Partition == o.Partition
+		}
+		return o.Member == owner.ID && slices.ContainsFunc(s.Partitions, isOther)
+	})
+	if hasOther || s.Members == 0 && len(s.Partitions) > 1 {
+		return ". If its log shows that it always fails at one record, stop the group, and skip that record with 'gregor group reset'"
+	}
 	return fmt.Sprintf(". If it always fails at this record, stop the group, and skip the record with "+
 		"'gregor group reset %s %s --partition %d --to %s --execute'",
 		shellWordOr(s.Group, "<the group>"), shellWordOr(p.Topic, "<the topic>"), p.Partition, admin.OffsetText(int64(p.Offset)+1))
