@@ -12,10 +12,6 @@ import (
 	"github.com/gregorbroker/gregor/tools/admin/txn"
 )
 
-// maxIdle is the longest time for which an open transaction may write nothing. It is the default of the producers'
-// transaction.timeout.ms.
-const maxIdle = time.Minute
-
 // transactions is a check that reports the transactions that block read_committed consumers and do not progress.
 func (e *examination) transactions(ctx context.Context) {
 	if e.answering[0].version(kmsg.DescribeProducers.Int16()) < 0 {
@@ -31,7 +27,7 @@ func (e *examination) transactions(ctx context.Context) {
 	list, err := txn.List(ctx, cl, txn.Filter{OnlyOpen: true}, e.now) // a careless application leaves countless finished ones
 	e.answered("transactions", err)
 	for _, t := range list {
-		held := slices.DeleteFunc(t.Partitions, func(p txn.Partition) bool { return p.Held == 0 && !t.MarkersWait(e.now) })
+		held := slices.DeleteFunc(slices.Clone(t.Partitions), func(p txn.Partition) bool { return p.Held == 0 && !t.MarkersWait(e.now) })
 		var names []string
 		for _, p := range held {
 			names = append(names, fmt.Sprintf("%s-%d", p.Topic, p.Partition))
@@ -46,7 +42,7 @@ func (e *examination) transactions(ctx context.Context) {
 				e.now.Sub(time.UnixMilli(t.MarkersSinceMs)).Round(time.Second), t.MarkersCause, blocks),
 				fmt.Sprintf("The transaction completes once these partitions have enough in-sync replicas and a "+
 					"leader that broker %d can reach", t.Coordinator))
-		case len(held) == 0 || open <= maxIdle || e.now.Sub(time.UnixMilli(t.LastWriteMs)) <= maxIdle:
+		case !t.IsStuck(e.now):
 		case strings.HasPrefix(t.State, "Prepare"):
 			e.add(TransactionStuck, where, fmt.Sprintf("its transaction is in the state %s after %v, and %s", t.State, open, blocks),
 				"The transaction completes once these partitions have a leader and enough in-sync replicas")

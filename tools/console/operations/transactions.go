@@ -83,14 +83,16 @@ func age(t txn.Transaction) time.Duration {
 
 func timeout(t txn.Transaction) time.Duration { return time.Duration(t.TimeoutMs) * time.Millisecond }
 
-func stateTone(t txn.Transaction) web.Tone {
-	switch {
-	case !t.IsOpen():
-		return web.Plain
-	case age(t) > timeout(t):
-		return web.Warning
+// stateBadge is never green, because an open transaction holds records back even while its producer works.
+func stateBadge(t txn.Transaction) (web.Tone, string) {
+	isKnown := !slices.ContainsFunc(t.Partitions, func(p txn.Partition) bool { return p.Held < 0 })
+	switch now := time.Now(); {
+	case t.MarkersWait(now), isKnown && t.IsStuck(now):
+		return web.Bad, t.State + ", stuck"
+	case t.IsOpen() && age(t) > timeout(t):
+		return web.Warning, t.State
 	}
-	return web.Good
+	return web.Plain, t.State
 }
 
 func partitionName(topic string, partition int32) string {
