@@ -10,7 +10,7 @@ import (
 )
 
 // estimateHelp is part of the help of both commands that call printEstimate.
-const estimateHelp = `If records wait, the last table has the age of the oldest one, by its timestamp, and the trend of
+const estimateHelp = `If records wait, the last table has the age of the oldest one, by the first timestamp of its batch, and the trend of
 the last 90 s: when the group catches up at that pace, or that its lag is steady or growing. A
 note says why a figure is not known, and the exit status stays 0. Apache Kafka records no trend,
 and tells the age only to a user with READ. JSON has lagMs, trend and catchUpMs, with -1 for unknown.`

@@ -58,7 +58,7 @@ func ageText(a age) string {
 }
 
 // ageNote explains the age.
-func (l *lag) ageNote() string { return cmp.Or(l.Note(), "Age of the oldest waiting record") }
+func (l *lag) ageNote() string { return cmp.Or(l.Note(), "Age of the oldest waiting batch") }
 
 // ageProblem returns why the first incomplete age of a list is so; "" if all are complete.
 func ageProblem(all []*lag) (problem string) {
