@@ -7,6 +7,7 @@
 //	preview.go    describes a proposal without running it
 //	run.go        starts the moves of a plan, and watches them
 //	disk_moves.go does the same for moves between the disks of a broker
+//	remaining.go  derives from the cluster what the jobs have left to do
 //	throttles.go  sets and removes throttles, and recognizes those of an earlier run
 package moves
 

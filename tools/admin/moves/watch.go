@@ -2,6 +2,7 @@ package moves
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"github.com/gregorbroker/gregor/tools/human"
 	"math"
@@ -17,6 +18,9 @@ const (
 	// measureTimeout limits the wait for sizes, so that a hanging broker does not delay the other moves.
 	measureTimeout = 5 * time.Second
 )
+
+// ErrCancelled ends a job whose move another command or tool has cancelled.
+var ErrCancelled = errors.New("something else has cancelled or changed the move")
 
 // active is a move that has started.
 type active struct {
@@ -49,7 +53,7 @@ func (r *run) watch(ctx context.Context) error {
 	r.running = slices.DeleteFunc(r.running, func(a *active) bool {
 		ended, changed := r.hasEnded(a, now)
 		if changed && err == nil {
-			err = fmt.Errorf("something else has cancelled or changed the move of %v; repeat the command to go on", keyOf(a.Move))
+			err = fmt.Errorf("%w of %v; repeat the command to go on", ErrCancelled, keyOf(a.Move))
 		}
 		return ended
 	})
@@ -104,7 +108,7 @@ func (r *run) measure(ctx context.Context, now *State) {
 		k := keyOf(a.Move)
 		p, known := progress[k]
 		if known {
-			a.copied = min(p.Copied, a.Bytes)
+			a.copied = max(a.copied, min(p.Copied, a.Bytes)) // retention and compaction shrink a copy
 		}
 		if known && p.Total-p.Copied < a.nearest {
 			a.nearest, a.total, a.advanced, r.advanced = p.Total-p.Copied, p.Total, time.Now(), time.Now()

@@ -43,6 +43,7 @@ type movement struct {
 	session   *moves.Session
 	state     *moves.State
 	all       []move
+	remaining moves.Remaining // is set only for the list
 	throttles []throttle
 	ratesErr  error // of the brokers whose throttles are not known
 	err       error // of topics and sizes
@@ -143,15 +144,33 @@ func (m *movement) addOwners(r *web.Request, rows []move) {
 
 func (m move) key() moves.Key { return moves.Key{Topic: m.Topic, Partition: m.Partition} }
 
-// total returns the progress of all moves; -1 if that of one is not known.
-func (m *movement) total() (sum moves.Progress) {
-	for _, row := range m.all {
-		if row.Total < 0 {
-			return row.Progress
-		}
-		sum.Copied, sum.Total = sum.Copied+row.Copied, sum.Total+row.Total
+// addRemaining reads the moves that wait, and the drains.
+func (m *movement) addRemaining(r *web.Request) {
+	limited, cancel := r.WithTimeout(detailTimeout)
+	defer cancel()
+	remaining, err := m.session.ReadRemaining(limited.Context(), m.state, len(m.ownThrottles()) > 0)
+	m.remaining = remaining
+	m.err = errors.Join(m.err, web.Explained(r, "cluster brokers", err))
+}
+
+// leftText returns the bytes that the running and the waiting moves have yet to copy.
+func (m *movement) leftText() string {
+	left := m.remaining.Bytes
+	if left < 0 || slices.ContainsFunc(m.all, func(row move) bool { return row.Total < 0 }) {
+		return web.Unknown
 	}
-	return sum
+	for _, row := range m.all {
+		left += row.Total - row.Copied
+	}
+	return m.bounded(web.Bytes(left))
+}
+
+// bounded marks a figure of the waiting moves that may be too low.
+func (m *movement) bounded(figure string) string {
+	if m.remaining.IsLowerBound {
+		return "≥ " + figure
+	}
+	return figure
 }
 
 // ownThrottles returns the throttles that gregor's commands have set. The console changes no others.
@@ -171,18 +190,11 @@ func listMoves(r *web.Request) (web.View, error) {
 	}
 	rows, paging := web.List(r, m.all, func(row move) string { return row.key().String() }, moveOrders)
 	m.addOwners(r, rows)
+	m.addRemaining(r)
 	return web.View{Title: "Moves", Body: movesPage(r, m, rows, paging)}, nil
 }
 
 func brokerList(ids []int32) string { return human.Join(ids, ", ") }
-
-// left returns the bytes that remain to be copied; -1 if they are not known.
-func left(p moves.Progress) int64 {
-	if p.Total < 0 {
-		return -1
-	}
-	return p.Total - p.Copied
-}
 
 func copiedText(p moves.Progress) string {
 	if p.Total < 0 {
