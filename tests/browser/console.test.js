@@ -116,6 +116,101 @@ job("a list updates by itself, and keeps the theme", async (page) => {
   assert.equal(await page.evaluate(() => getComputedStyle(document.documentElement).colorScheme), "dark");
 });
 
+const outdated = (page, reason) => page.locator(`#list[data-outdated*="${reason}"]`).waitFor();
+const current = (page) => page.locator("#list:not([data-outdated])").waitFor();
+const colourOf = (locator) => locator.first().evaluate((e) => getComputedStyle(e).color);
+
+// advanceUntil lets the page's time pass until an element appears. Each step is too short to make a reload late.
+async function advanceUntil(page, selector) {
+  for (const deadline = Date.now() + 60_000; !(await page.locator(selector).count()); await page.clock.fastForward(1000)) {
+    assert.ok(Date.now() < deadline, `${page.url()} lacks ${selector}`);
+  }
+}
+
+// answer gives the next requests for a part of a page a made-up response. Without a body, they hang.
+async function answer(page, path, body) {
+  await page.route((url) => url.pathname === path, (route) => body && route.fulfill({ contentType: "text/html", body }));
+}
+
+job("a list with a selection says that it is outdated, and is not green", async (page) => {
+  await page.clock.install();
+  await page.goto("/topics");
+  const badge = page.locator("#list .good");
+  const green = await colourOf(badge);
+  await badge.first().selectText();
+  shop.gregor(["topic", "create", "reviews"]);
+  await advanceUntil(page, '#list[data-outdated*="paused"]');
+  assert.notEqual(await colourOf(badge), green);
+  assert.equal(await page.evaluate(() => getSelection().toString()), "In sync");
+  await page.evaluate(() => getSelection().removeAllRanges());
+  await see(page, "reviews");
+  await current(page);
+  assert.equal(await colourOf(badge), green);
+});
+
+job("the overview is outdated as soon as its top names an outage", async (page) => {
+  await page.route("/overview/findings", (route) => route.fulfill({ contentType: "text/html", body: '<div class="notice good"><strong>No problems found.</strong></div>' }));
+  await page.goto("/");
+  const verdict = page.locator(".notice.good");
+  const green = await verdict.evaluate((e) => getComputedStyle(e).backgroundColor);
+  await answer(page, "/overview/findings"); // doctor waits for the missing nodes
+  await answer(page, "/causes", '<div class="notice bad cause"><strong>No controller answers.</strong></div>');
+  await see(page, "No controller answers");
+  assert.match(await verdict.evaluate((e) => e.parentElement.dataset.outdated), /^As of \d\d:\d\d:\d\dZ: waiting/);
+  assert.notEqual(await verdict.evaluate((e) => getComputedStyle(e).backgroundColor), green);
+  await inspect(page, "outdated");
+});
+
+job("a page is outdated after its tab was hidden, and while the console hangs or fails", async (page) => {
+  const hide = (hidden) => page.evaluate((value) => {
+    Object.defineProperty(document, "hidden", { value, configurable: true });
+    document.dispatchEvent(new Event("visibilitychange"));
+    return document.getElementById("list").dataset.outdated;
+  }, hidden);
+  await page.clock.install();
+  await page.goto("/topics");
+  await hide(true);
+  await page.clock.fastForward(3600_000);
+  assert.match(await hide(false), /waiting/);
+  await current(page);
+
+  let release;
+  const released = new Promise((resolve) => (release = resolve));
+  await page.route("/causes", async (route) => {
+    await released;
+    await route.fulfill({ contentType: "text/html", body: "" });
+  });
+  await advanceUntil(page, '#list[data-outdated*="waiting"]');
+  await page.route("/topics", (route) => route.fulfill({ contentType: "text/html", body: "the page of a proxy" }));
+  release();
+  await advanceUntil(page, "#offline:not([hidden])");
+  await outdated(page, "does not answer");
+  await page.unroute("/topics");
+  await advanceUntil(page, "#offline[hidden]");
+});
+
+job("going back after an action shows its job, whose end appears in spite of the focus", async (page) => {
+  await page.goto("/new-topic");
+  await page.getByLabel("Name").fill("invoices");
+  await button(page, "Preview");
+  const address = await page.locator("form.preview").evaluate((form) => form.action);
+  await button(page, "Create topic");
+  await done(page);
+  while (page.url() !== address) await page.goBack();
+  await page.locator(".badge", { hasText: "Done" }).waitFor();
+
+  await page.route(address, async (route) => {
+    const finished = await (await route.fetch()).text();
+    await route.fulfill({ contentType: "text/html", body: finished.replace('data-every="0"', 'data-every="1000"').replace(">Done<", ">Running<") });
+  });
+  await page.reload();
+  await page.keyboard.press("Tab");
+  await page.locator(".output").focus();
+  await page.locator("#job :focus-visible").waitFor();
+  await page.unroute(address);
+  await page.locator(".badge", { hasText: "Done" }).waitFor();
+});
+
 job("read and search records", async (page) => {
   await page.goto("/topics/orders/records?partition=0&from=start");
   await page.getByRole("button", { name: "Details of partition 0, offset 2", exact: true }).click();

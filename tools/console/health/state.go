@@ -44,6 +44,12 @@ type State struct {
 // IsWell reports whether all brokers and a controller answer.
 func (s *State) IsWell() bool { return len(s.Silent) == 0 && !s.NoController }
 
+// HasSameOutage reports whether the same brokers and controllers fail to answer in both states.
+func (s *State) HasSameOutage(other *State) bool {
+	isSame := func(a, b Broker) bool { return a.Address == b.Address }
+	return s.NoController == other.NoController && slices.EqualFunc(s.Silent, other.Silent, isSame)
+}
+
 // IsSilent reports whether a broker is among s.Silent.
 func (s *State) IsSilent(id int32) bool {
 	return id >= 0 && slices.ContainsFunc(s.Silent, func(b Broker) bool { return b.ID == id })

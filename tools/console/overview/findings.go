@@ -28,13 +28,14 @@ func findingsPart(w http.ResponseWriter, r *web.Request) {
 	if state.Unreachable { // doctor finds the reason only with the user's own dialer
 		c.Dialer = r.User.Connection.Dialer
 	}
-	report := web.Kept[lastReport](r.User).renew(func() *doctor.Report {
-		return doctor.Examine(ctx, c.Dialer, c.Brokers, func(int) {})
+	report := web.Kept[lastReport](r.User).renew(state, func() *doctor.Report {
+		report := doctor.Examine(ctx, c.Dialer, c.Brokers, func(int) {})
+		report.Forbidden = slices.Compact(slices.Sorted(slices.Values(report.Forbidden)))
+		return report
 	})
 	if state.IsWell() { // a broker may have failed during the checks
 		state = r.Health()
 	}
-	report.Forbidden = slices.Compact(slices.Sorted(slices.Values(report.Forbidden)))
 	web.Write(w, http.StatusOK, findings(r, report, byCause(report, state), errors.Join(append(report.Failed, state.Incomplete())...)))
 }
 
@@ -87,4 +88,12 @@ func pageOf(f doctor.Finding) string {
 		return web.Clients.URL
 	}
 	return ""
+}
+
+// toneWithoutFindings is green only if every check has run.
+func toneWithoutFindings(report *doctor.Report) web.Tone {
+	if report.IsComplete() {
+		return web.Good
+	}
+	return web.Plain
 }

@@ -13,9 +13,12 @@ import (
 	"github.com/gregorbroker/gregor/tools/admin/logdir"
 	"github.com/gregorbroker/gregor/tools/admin/quorum"
 	"github.com/gregorbroker/gregor/tools/admin/topic"
+	"github.com/gregorbroker/gregor/tools/console/health"
 	"github.com/gregorbroker/gregor/tools/console/parts"
 	"github.com/gregorbroker/gregor/tools/console/web"
 )
+
+const refreshInterval = 15 * time.Second
 
 // totals counts what the user may see. The fields topics and partitions exclude internal topics.
 type totals struct {
@@ -59,6 +62,7 @@ type broker struct {
 	cluster.Broker
 	dirs   []logdir.Dir
 	report *doctor.Report // may be nil
+	health *health.State
 }
 
 // readBrokers returns all brokers, with the log directories of the named ones; nil means all.
@@ -72,7 +76,7 @@ func readBrokers(r *web.Request, withDirs []int32) (out []broker, _ error) {
 	report := recentReport(r)
 	for _, b := range list {
 		own := slices.DeleteFunc(slices.Clone(dirs), func(d logdir.Dir) bool { return d.Broker != b.ID })
-		out = append(out, broker{b, own, report})
+		out = append(out, broker{b, own, report, r.Health()})
 	}
 	return out, errors.Join(web.Explained(r, "cluster brokers", err), dirsErr)
 }
@@ -85,10 +89,15 @@ func (b broker) state() (web.Tone, string) {
 		return web.Bad, "No answer"
 	case slices.ContainsFunc(b.dirs, func(d logdir.Dir) bool { return d.Err != nil }):
 		return web.Bad, "Disk failed"
-	case len(b.dirs) > 0 && !slices.ContainsFunc(b.dirs, func(d logdir.Dir) bool { return !d.Cordoned }):
+	case b.isCordoned():
 		return web.Warning, "Cordoned"
 	}
-	return checkedBadge(b.report, b.ID, "Running")
+	return checkedBadge(b.report, b.health, b.ID, "Running")
+}
+
+// isCordoned reports whether all directories of the broker are known to be cordoned.
+func (b broker) isCordoned() bool {
+	return len(b.dirs) > 0 && !slices.ContainsFunc(b.dirs, func(d logdir.Dir) bool { return !d.Cordoned })
 }
 
 // bytes returns the size of the broker's replicas, or -1 if it is not known.
@@ -112,7 +121,7 @@ func quorumPart(r *web.Request) templ.Component {
 	if err != nil {
 		return web.Problem(r, web.Explained(r, "quorum", err))
 	}
-	return quorumTable(state, recentReport(r))
+	return quorumTable(r, state, recentReport(r))
 }
 
 // sinceFetch returns the time since a replica's last fetch, by the leader's clock; negative if it is not known.

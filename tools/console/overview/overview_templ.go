@@ -34,11 +34,11 @@ func overview() templ.Component {
 		}
 		ctx = templ.InitializeContext(ctx)
 		ctx = templ.ClearChildren(ctx)
-		templ_7745c5c3_Err = web.Region("/overview/findings", 15*time.Second).Render(ctx, templ_7745c5c3_Buffer)
+		templ_7745c5c3_Err = web.Region("/overview/findings", refreshInterval).Render(ctx, templ_7745c5c3_Buffer)
 		if templ_7745c5c3_Err != nil {
 			return templ_7745c5c3_Err
 		}
-		templ_7745c5c3_Err = web.Region("/overview/totals", 15*time.Second).Render(ctx, templ_7745c5c3_Buffer)
+		templ_7745c5c3_Err = web.Region("/overview/totals", refreshInterval).Render(ctx, templ_7745c5c3_Buffer)
 		if templ_7745c5c3_Err != nil {
 			return templ_7745c5c3_Err
 		}
@@ -101,7 +101,7 @@ func nodes(brokersTitle string) templ.Component {
 				}()
 			}
 			ctx = templ.InitializeContext(ctx)
-			templ_7745c5c3_Err = web.Region("/overview/brokers", 15*time.Second).Render(ctx, templ_7745c5c3_Buffer)
+			templ_7745c5c3_Err = web.Region("/overview/brokers", refreshInterval).Render(ctx, templ_7745c5c3_Buffer)
 			if templ_7745c5c3_Err != nil {
 				return templ_7745c5c3_Err
 			}
@@ -123,7 +123,7 @@ func nodes(brokersTitle string) templ.Component {
 				}()
 			}
 			ctx = templ.InitializeContext(ctx)
-			templ_7745c5c3_Err = web.Region("/overview/quorum", 15*time.Second).Render(ctx, templ_7745c5c3_Buffer)
+			templ_7745c5c3_Err = web.Region("/overview/quorum", refreshInterval).Render(ctx, templ_7745c5c3_Buffer)
 			if templ_7745c5c3_Err != nil {
 				return templ_7745c5c3_Err
 			}
@@ -404,7 +404,7 @@ func findings(r *web.Request, report *doctor.Report, g grouped, failed error) te
 			if templ_7745c5c3_Err != nil {
 				return templ_7745c5c3_Err
 			}
-		} else if len(report.Findings) == 0 && report.HasWarning {
+		} else if len(report.Findings) == 0 && report.HasWarning && failed == nil && r.Health().IsWell() {
 			templ_7745c5c3_Var19 := templruntime.GeneratedTemplate(func(templ_7745c5c3_Input templruntime.GeneratedComponentInput) (templ_7745c5c3_Err error) {
 				templ_7745c5c3_W, ctx := templ_7745c5c3_Input.Writer, templ_7745c5c3_Input.Context
 				templ_7745c5c3_Buffer, templ_7745c5c3_IsBuffer := templruntime.GetBuffer(templ_7745c5c3_W)
@@ -496,7 +496,7 @@ func findings(r *web.Request, report *doctor.Report, g grouped, failed error) te
 				}
 				return nil
 			})
-			templ_7745c5c3_Err = web.Notice(web.Good).Render(templ.WithChildren(ctx, templ_7745c5c3_Var20), templ_7745c5c3_Buffer)
+			templ_7745c5c3_Err = web.Notice(toneWithoutFindings(report)).Render(templ.WithChildren(ctx, templ_7745c5c3_Var20), templ_7745c5c3_Buffer)
 			if templ_7745c5c3_Err != nil {
 				return templ_7745c5c3_Err
 			}
@@ -957,7 +957,7 @@ func disk(d logdir.Dir) templ.Component {
 	})
 }
 
-func quorumTable(s *quorum.State, report *doctor.Report) templ.Component {
+func quorumTable(r *web.Request, s *quorum.State, report *doctor.Report) templ.Component {
 	return templruntime.GeneratedTemplate(func(templ_7745c5c3_Input templruntime.GeneratedComponentInput) (templ_7745c5c3_Err error) {
 		templ_7745c5c3_W, ctx := templ_7745c5c3_Input.Writer, templ_7745c5c3_Input.Context
 		if templ_7745c5c3_CtxErr := ctx.Err(); templ_7745c5c3_CtxErr != nil {
@@ -1010,12 +1010,12 @@ func quorumTable(s *quorum.State, report *doctor.Report) templ.Component {
 				}
 				switch replica.Role {
 				case "leader":
-					templ_7745c5c3_Err = web.Badge(checkedBadge(report, replica.Node, "Active controller, epoch "+web.ID(s.Epoch))).Render(ctx, templ_7745c5c3_Buffer)
+					templ_7745c5c3_Err = web.Badge(checkedBadge(report, r.Health(), replica.Node, "Active controller, epoch "+web.ID(s.Epoch))).Render(ctx, templ_7745c5c3_Buffer)
 					if templ_7745c5c3_Err != nil {
 						return templ_7745c5c3_Err
 					}
 				case "follower":
-					templ_7745c5c3_Err = web.Badge(checkedBadge(report, replica.Node, "Voter")).Render(ctx, templ_7745c5c3_Buffer)
+					templ_7745c5c3_Err = web.Badge(checkedBadge(report, r.Health(), replica.Node, "Voter")).Render(ctx, templ_7745c5c3_Buffer)
 					if templ_7745c5c3_Err != nil {
 						return templ_7745c5c3_Err
 					}

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/a-h/templ"
+
+	"github.com/gregorbroker/gregor/tools/admin/moves"
 )
 
 const (
@@ -28,6 +30,8 @@ const (
 	doneParam = "done"
 	// editParam names the job whose input a form shows again.
 	editParam = "edit"
+	// shownJobParam names the job that the top of a page leaves out, because the page shows it.
+	shownJobParam = "job"
 )
 
 type jobState int
@@ -93,6 +97,14 @@ func (j *job) isRunning() bool {
 
 func (j *job) url() string { return "/jobs/" + j.id }
 
+// shownJob returns the id of the job whose page is requested, or "".
+func (r *Request) shownJob() string {
+	if id, isJob := strings.CutPrefix(r.URL.Path, "/jobs/"); isJob {
+		return id
+	}
+	return ""
+}
+
 func (u *User) addJob(r *Request, view View, plan Plan) *job {
 	j := &job{id: rand.Text(), view: view, plan: plan, input: r.Form, created: time.Now(), done: make(chan struct{})}
 	if view.Body != nil {
@@ -138,6 +150,9 @@ func stillRunning(jobs []*job) []*job {
 
 var errNoJob = NotFound("This preview or result has expired. Start the action again.")
 
+var errUnknownJob = NotFound("This preview or result has expired, or belongs to another login. " +
+	"An action stops with its console, so check its result. The page Moves shows a drain that has not finished.")
+
 // start runs a job in the background. A job runs once, so a second click does nothing.
 func (u *User) start(s *Site, j *job) error {
 	u.mu.Lock()
@@ -166,7 +181,7 @@ func (u *User) start(s *Site, j *job) error {
 		switch j.err = err; {
 		case err == nil:
 			j.state = succeeded
-		case ctx.Err() != nil:
+		case ctx.Err() != nil, errors.Is(err, moves.ErrCancelled):
 			j.state = cancelled
 		default:
 			j.state = failed
@@ -203,7 +218,7 @@ func (s *Site) addJobRoutes() {
 	s.Page("/jobs/{id}", func(r *Request) (View, error) {
 		j := r.User.job(r.PathValue("id"))
 		if j == nil {
-			return View{}, errNoJob
+			return View{}, errUnknownJob
 		}
 		view, status := j.view, j.status()
 		if view.Body = progress(r, j, status); status.state == planned {

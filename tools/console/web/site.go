@@ -51,7 +51,9 @@ type Site struct {
 func NewSite(settings Settings) *Site {
 	s := &Site{Settings: settings, mux: http.NewServeMux(), needs: map[string]Permission{}, recordPreview: make(chan struct{}, 1)}
 	s.Known = cmp.Or(s.Known, new(health.Known))
-	s.Fragment("/causes", func(r *Request) templ.Component { return causes(r, r.Health()) })
+	s.Fragment("/causes", func(r *Request) templ.Component {
+		return templ.Join(causes(r, r.Health()), runningJobs(r, r.Param(shownJobParam)))
+	})
 	s.addJobRoutes()
 	s.Page("/", func(*Request) (View, error) { return View{}, NotFound("There is no page at this address.") })
 	return s
