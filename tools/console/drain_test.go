@@ -41,7 +41,7 @@ func TestEveryAdministratorSeesTheWholeDrain(t *testing.T) {
 	// A command that is killed also leaves the throttles of the moves that it has not started.
 	left := map[string]moves.Settings{"orders": {moves.FollowerReplicas: "2147483647:2147483647,0:1,1:1,2:1,3:1,4:1,5:1"}}
 	succeed(t, moves.ChangeTopics(t.Context(), cl.Broker(1), left))
-	other.await("/moves", "A command has planned 3 moves more, with 33")
+	other.await("/moves", "A command has yet to start 3 moves, with 33")
 
 	planMoves(stopped.click("Continue the drain"), "throttle", "none").finish().has("Broker 2 is empty")
 	other.await("/brokers/2", "It is cordoned, so it gets none", "gregor cluster unregister 2").lacks("balance")

@@ -118,20 +118,20 @@ func movesPage(r *web.Request, m *movement, rows []move, paging web.Paging) temp
 						}
 						ctx = templ.InitializeContext(ctx)
 						if m.remaining.Moves > 0 {
-							templ_7745c5c3_Err = templruntime.WriteString(templ_7745c5c3_Buffer, 2, "<p>A command has planned ")
+							templ_7745c5c3_Err = templruntime.WriteString(templ_7745c5c3_Buffer, 2, "<p>A command has yet to start ")
 							if templ_7745c5c3_Err != nil {
 								return templ_7745c5c3_Err
 							}
 							var templ_7745c5c3_Var6 string
 							templ_7745c5c3_Var6, templ_7745c5c3_Err = templ.JoinStringErrs(m.bounded(web.Count(m.remaining.Moves, "move", "moves")))
 							if templ_7745c5c3_Err != nil {
-								return templ.Error{Err: templ_7745c5c3_Err, FileName: `operations/moves.templ`, Line: 28, Col: 87}
+								return templ.Error{Err: templ_7745c5c3_Err, FileName: `operations/moves.templ`, Line: 28, Col: 92}
 							}
 							_, templ_7745c5c3_Err = templ_7745c5c3_Buffer.WriteString(templ.EscapeString(templ_7745c5c3_Var6))
 							if templ_7745c5c3_Err != nil {
 								return templ_7745c5c3_Err
 							}
-							templ_7745c5c3_Err = templruntime.WriteString(templ_7745c5c3_Buffer, 3, " more, with ")
+							templ_7745c5c3_Err = templruntime.WriteString(templ_7745c5c3_Buffer, 3, ", with ")
 							if templ_7745c5c3_Err != nil {
 								return templ_7745c5c3_Err
 							}
