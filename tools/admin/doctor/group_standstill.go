@@ -129,7 +129,8 @@ func (s *standstill) skipAdvice(p laggingPartition) string {
 		return o.Member == owner.ID && slices.ContainsFunc(s.Partitions, isOther)
 	})
 	if hasOther || s.Members == 0 && len(s.Partitions) > 1 {
-		return ". If its log shows that it always fails at one record, stop the group, and skip that record with 'gregor group reset'"
+		return fmt.Sprintf(". If its log shows that it always fails at one record, stop the group, and skip that record with "+
+			"'gregor group reset %s <the topic> --partition <its partition> --to <the next offset> --execute'", shellWordOr(s.Group, "<the group>"))
 	}
 	return fmt.Sprintf(". If it always fails at this record, stop the group, and skip the record with "+
 		"'gregor group reset %s %s --partition %d --to %s --execute'",
