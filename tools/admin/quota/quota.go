@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"github.com/gregorbroker/gregor/tools/admin"
 	"github.com/gregorbroker/gregor/tools/human"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -88,6 +89,20 @@ func Find(ctx context.Context, cl *kgo.Client, e Entity, anyOf []string, exact b
 		}
 	}
 	return out, admin.NewError(resp.ErrorCode, resp.ErrorMessage)
+}
+
+// CheckUnchanged fails unless the keys of an entity still have the values in before, or are still not set.
+func CheckUnchanged(ctx context.Context, cl *kgo.Client, e Entity, before []Quota, keys []string) error {
+	now, err := Describe(ctx, cl, e, true)
+	if err != nil {
+		return err
+	}
+	for _, key := range keys {
+		if old, current := LimitIn(before, key), LimitIn(now, key); current != old {
+			return fmt.Errorf("%s was changed after the preview, from %s to %s", key, cmp.Or(old, "no limit"), cmp.Or(current, "no limit"))
+		}
+	}
+	return nil
 }
 
 // Alter sets and removes quotas of an entity, all or none of them.

@@ -82,3 +82,13 @@ func (q *Quota) Limit() string {
 	}
 	return number
 }
+
+// LimitIn returns the Limit of a key among the quotas of one entity, or "" if the key is not set.
+func LimitIn(quotas []Quota, key string) string {
+	for _, q := range quotas {
+		if q.Key == key {
+			return q.Limit()
+		}
+	}
+	return ""
+}

@@ -99,7 +99,8 @@ func addACLs(verb, button string) web.Action {
 			c = c.Flag("host", u.Host)
 		}
 		preview := addPreview(r, u, warnings)
-		return web.Plan{Preview: preview, Commands: []web.Command{c}, Button: button, Next: web.URL(web.ACLs.URL, "principal", u.Principal)}, nil
+		return web.Plan{Preview: preview, Commands: []web.Command{c}, Button: button, Check: u.hasStill(stored),
+			Next: web.URL(web.ACLs.URL, "principal", u.Principal)}, nil
 	}
 	return web.Action{Needs: web.OnCluster(kmsg.ACLOperationAlter), Form: form, Plan: plan}
 }
@@ -140,6 +141,7 @@ func planRemoveACLs(r *web.Request) (web.Plan, error) {
 	if err != nil {
 		return web.Plan{}, err
 	}
+	check := u.hasStill(u.operations) // an entry that is added meanwhile could allow what the user means to revoke
 	if r.Method == http.MethodPost {
 		u.operations = chosen(r, u.operations)
 	}
@@ -147,7 +149,7 @@ func planRemoveACLs(r *web.Request) (web.Plan, error) {
 		return web.Plan{}, web.Invalid("Choose at least one operation.")
 	}
 	c := u.command("remove").Flag("permission", word(u.Permission)).Flag("host", u.Host)
-	return web.Plan{Preview: removePreview(r, u), Commands: []web.Command{c}, Next: web.ACLs.URL,
+	return web.Plan{Preview: removePreview(r, u), Commands: []web.Command{c}, Next: web.ACLs.URL, Check: check,
 		Button: "Remove " + web.Count(len(u.operations), "entry", "entries")}, nil
 }
 

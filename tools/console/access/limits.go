@@ -54,12 +54,7 @@ func (l limits) get(key string) quota.Quota {
 }
 
 // text returns a limit with its unit, or "" if it is not set.
-func (l limits) text(key string) string {
-	if q := l.get(key); q.Key != "" {
-		return q.Limit()
-	}
-	return ""
-}
+func (l limits) text(key string) string { return quota.LimitIn(l.quotas, key) }
 
 // entityText returns a text such as "user alice, each client id".
 func entityText(e quota.Entity) string {

@@ -2,8 +2,11 @@ package access
 
 import (
 	"cmp"
+	"context"
 	"net/netip"
 	"slices"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor/tools/admin/quota"
 	"github.com/gregorbroker/gregor/tools/cli"
@@ -94,7 +97,24 @@ func planEditQuotas(r *web.Request) (web.Plan, error) {
 	if err != nil {
 		return web.Plan{}, err
 	}
-	return planLimits(before, r.Field, "Change quotas")
+	wanted := func(key string) string {
+		if r.Field(key) == firstShown(r, before, key) { // the user has not touched the field, but somebody else may have changed the limit
+			return before.text(key)
+		}
+		return r.Field(key)
+	}
+	return planLimits(before, wanted, "Change quotas")
+}
+
+// firstShownPrefix begins the name of the hidden field with the result of firstShown.
+const firstShownPrefix = "was-"
+
+// firstShown returns a limit as the form showed it when the user opened the form.
+func firstShown(r *web.Request, now limits, key string) string {
+	if r.PostForm.Has(firstShownPrefix + key) {
+		return r.PostForm.Get(firstShownPrefix + key)
+	}
+	return now.text(key)
 }
 
 func removeQuotasForm(r *web.Request) (web.View, error) {
@@ -116,14 +136,16 @@ type limitChange struct{ title, before, after string }
 // planLimits plans the change to the limits that wanted() returns for each key. "" removes a limit.
 func planLimits(before limits, wanted func(key string) string, button string) (web.Plan, error) {
 	var changes []limitChange
-	var set, unset []string
+	var keys, set, unset []string
 	for _, k := range kindsOf(before.entity) {
 		old, text := before.text(k.key), wanted(k.key)
 		if text == old {
 			continue
 		}
 		if text == "" {
-			changes, unset = append(changes, limitChange{k.title, old, ""}), append(unset, k.key)
+			changes = append(changes, limitChange{k.title, old, ""})
+			keys = append(keys, k.key)
+			unset = append(unset, k.key)
 			continue
 		}
 		q, err := before.entity.Parse(k.key + "=" + text)
@@ -131,13 +153,18 @@ func planLimits(before limits, wanted func(key string) string, button string) (w
 			return web.Plan{}, web.Invalid("%s: write a value above 0, such as %s.", k.title, k.example)
 		}
 		if q.Limit() != old {
-			changes, set = append(changes, limitChange{k.title, old, q.Limit()}), append(set, k.key+"="+text)
+			changes = append(changes, limitChange{k.title, old, q.Limit()})
+			keys = append(keys, k.key)
+			set = append(set, k.key+"="+text)
 		}
 	}
 	if len(changes) == 0 {
 		return web.Plan{Preview: nothingToDo("No limit would change.")}, nil
 	}
 	plan := web.Plan{Preview: quotasPreview(before.entity, changes, len(unset) > 0), Button: button, Next: web.Quotas.URL}
+	plan.Check = func(ctx context.Context, cl *kgo.Client) error {
+		return quota.CheckUnchanged(ctx, cl, before.entity, before.quotas, keys)
+	}
 	if len(set) > 0 {
 		plan.Commands = append(plan.Commands, quotaCommand("set", before.entity, set))
 	}

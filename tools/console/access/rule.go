@@ -1,7 +1,9 @@
 package access
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -140,6 +142,17 @@ func (u rule) stored(ctx context.Context, cl *kgo.Client) (operations []string, 
 		}
 	}
 	return operations, err
+}
+
+// hasStill returns the check that the cluster still has exactly these operations for a rule.
+func (u rule) hasStill(operations []string) func(context.Context, *kgo.Client) error {
+	return func(ctx context.Context, cl *kgo.Client) error {
+		now, err := u.stored(ctx, cl)
+		if err == nil && !slices.Equal(now, operations) {
+			return fmt.Errorf("the entries were changed after the preview, and now have these operations: %s", cmp.Or(listOf(now), "none"))
+		}
+		return err
+	}
 }
 
 // concerns reports whether the rule is for a principal.
