@@ -34,7 +34,7 @@ func UserCommand() *cobra.Command {
 				return Show(cmd, &o, ask, printUsers)
 			},
 		},
-		newUserPasswordCommand(&o, "create", "Create a user", "Creates a user. Only the salted password is sent to the cluster."),
+		newUserPasswordCommand(&o, "create", "Create a user", "Creates a user, and lists the ACLs and quotas that its name already has.\nOnly the salted password is sent to the cluster."),
 		newUserPasswordCommand(&o, "set-password", "Change a user's password",
 			"Changes the password for all mechanisms of a user, and adds those of --mechanism.\nConnections with the old password are closed within seconds."),
 		command.Acts(&cobra.Command{
@@ -45,7 +45,11 @@ func UserCommand() *cobra.Command {
 			RunE: func(cmd *cobra.Command, names []string) error {
 				warnOfPrincipals(cmd.Context(), names)
 				ask := func(ctx context.Context, cl *kgo.Client) ([]user.User, error) {
-					return user.Delete(ctx, cl, names, command.DryRun(cmd))
+					deleted, err := user.Delete(ctx, cl, names, command.DryRun(cmd))
+					for _, u := range deleted {
+						noteAccess(ctx, cmd, cl, u.Name, "these ACLs and quotas remain, and apply to a new user with this name")
+					}
+					return deleted, err
 				}
 				return Show(cmd, &o, destructive(cmd, &o, "Delete the passwords of "+strings.Join(names, ", ")+"?", ask), printUserResults)
 			},
@@ -79,11 +83,7 @@ func newUserPasswordCommand(o *Options, verb, short, long string) *cobra.Command
 				return err
 			}
 			ask := func(ctx context.Context, cl *kgo.Client) ([]user.User, error) {
-				password := func() (string, error) { return readPassword(ctx, file, cmd.InOrStdin(), cmd.ErrOrStderr()) }
-				if c.DryRun && file == "" { // nobody should type a password that is not stored
-					password = nil
-				}
-				return c.Run(ctx, cl, args[0], password)
+				return changePassword(ctx, cmd, cl, &c, args[0], file)
 			}
 			c.DryRun = command.DryRun(cmd)
 			if !c.Creates {
@@ -97,6 +97,47 @@ func newUserPasswordCommand(o *Options, verb, short, long string) *cobra.Command
 	f.StringSliceVar(&c.Mechanisms, "mechanism", nil, "`names`: SCRAM-SHA-256 or SCRAM-SHA-512, comma separated (default: both for a new user)")
 	f.Int32Var(&c.Iterations, "iterations", 0, fmt.Sprintf("`number` of hash iterations, %d to %d (default: as before, or %[1]d)", sasl.MinIterations, sasl.MaxIterations))
 	return command.Acts(cmd)
+}
+
+// changePassword shows the access of a new user before it asks for the password, so that a person can still cancel.
+func changePassword(ctx context.Context, cmd *cobra.Command, cl *kgo.Client, c *user.PasswordChange, name, file string) ([]user.User, error) {
+	u, err := c.Plan(ctx, cl, name)
+	if err != nil {
+		return nil, err
+	}
+	if c.Creates {
+		noteAccess(ctx, cmd, cl, name, "the new user gets these ACLs and quotas, which exist for its name")
+	}
+	if c.DryRun && file == "" { // nobody should type a password that is not stored
+		return []user.User{u}, nil
+	}
+	password, err := readPassword(ctx, file, cmd.InOrStdin(), cmd.ErrOrStderr())
+	if err != nil {
+		return nil, err
+	}
+	u, err = c.Run(ctx, cl, name, password)
+	if err != nil {
+		return nil, err
+	}
+	return []user.User{u}, nil
+}
+
+// noteAccess prints the ACLs and quotas of a user's name below a heading, if it has any.
+func noteAccess(ctx context.Context, cmd *cobra.Command, cl *kgo.Client, name, heading string) {
+	access := user.ReadAccess(ctx, cl, name)
+	out := cmd.ErrOrStderr()
+	if access.Incomplete != nil {
+		command.Warn(cmd, "user "+name+": "+access.Incomplete.Error())
+	}
+	if !access.IsEmpty() {
+		fmt.Fprintf(out, "Note: %s: %s:\n", human.Text(name), heading)
+	}
+	if len(access.ACLs) > 0 {
+		_ = printValues(out, false, access.ACLs, printACLs) // a note must not fail the command
+	}
+	if len(access.Quotas) > 0 {
+		_ = printValues(out, false, access.Quotas, printQuotas)
+	}
 }
 
 func checkPasswordFlags(c *user.PasswordChange) error {

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"go.uber.org/zap"
 
+	"github.com/gregorbroker/gregor/protocol/security/sasl"
 	"github.com/gregorbroker/gregor/tools/console/web"
 )
 
@@ -95,9 +96,7 @@ func (c *Console) serveLogin(w http.ResponseWriter, r *http.Request, earlier *lo
 	case err == nil:
 	case isRefusal(err): // neither the page nor the log has the broker's text, which may quote the input
 		c.o.Log.Info("A login to the console was refused", zap.String("browser", r.RemoteAddr))
-		if status, f.problem = http.StatusForbidden, "The user name or the password is wrong."; f.chosen.id == byAccessToken || f.chosen.id == byDelegationToken {
-			f.problem = "The cluster does not accept this token. It may have expired."
-		}
+		status, f.problem = http.StatusForbidden, f.chosen.refusal()
 	case errors.Is(err, errBusy):
 		status, f.problem = http.StatusTooManyRequests, "Too many logins are in progress. Try again in a moment."
 	case r.Context().Err() != nil:
@@ -107,6 +106,18 @@ func (c *Console) serveLogin(w http.ResponseWriter, r *http.Request, earlier *lo
 		status, f.problem = http.StatusBadGateway, "The console cannot log in to the cluster. Its log says why."
 	}
 	web.Write(w, status, loginPage(f))
+}
+
+// refusal returns the possible reasons for a failed login. Brokers do not say which one applies.
+func (m method) refusal() string {
+	scram := slices.DeleteFunc(slices.Clone(m.mechanisms), func(name string) bool { return name == sasl.Plain })
+	switch {
+	case m.id == byAccessToken || m.id == byDelegationToken:
+		return "The cluster does not accept this token. It may have expired."
+	case len(scram) == 1:
+		return "The user name or the password is wrong, or the user has no password for " + scram[0] + "."
+	}
+	return "The user name or the password is wrong."
 }
 
 func (c *Console) logIn(w http.ResponseWriter, r *http.Request, m method, given credentials) error {

@@ -166,7 +166,7 @@ func (c *runningCluster) storePassword(l login, mechanism string, salt []byte, i
 
 func (c *runningCluster) createUser(l login) error {
 	change := user.PasswordChange{Creates: true, Mechanisms: []string{sasl.ScramSHA512}}
-	_, err := change.Run(c.ctx, c.client, l.user, func() (string, error) { return l.password, nil })
+	_, err := change.Run(c.ctx, c.client, l.user, l.password)
 	return err
 }
 

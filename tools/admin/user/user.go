@@ -7,7 +7,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -19,52 +18,6 @@ import (
 	"github.com/gregorbroker/gregor/tools/admin"
 	"github.com/gregorbroker/gregor/tools/human"
 )
-
-// PasswordChange creates a user, or changes all passwords of a user.
-type PasswordChange struct {
-	Creates    bool
-	DryRun     bool
-	Mechanisms []string
-	Iterations int32 // 0 keeps those of an existing credential
-}
-
-// Run calls readPassword after it has checked the user. The function may be nil in a dry run.
-func (c *PasswordChange) Run(ctx context.Context, cl *kgo.Client, name string, readPassword func() (string, error)) ([]User, error) {
-	u, iterations := User{Name: name, Result: "created"}, map[string]int32{}
-	for _, m := range c.Mechanisms {
-		iterations[m] = sasl.MinIterations
-	}
-	switch found, err := Describe(ctx, cl, name); {
-	case c.Creates && errors.Is(err, ErrNoUser):
-	case err != nil:
-		return nil, err
-	case c.Creates:
-		return nil, failed(name, errors.New("it exists; change its password with 'gregor user set-password'"))
-	default:
-		u.Result = "changed"
-		for _, old := range found[0].Credentials { // all of them, or the old password would still work
-			iterations[old.Mechanism] = old.Iterations
-		}
-	}
-	for _, m := range slices.Sorted(maps.Keys(iterations)) {
-		u.Credentials = append(u.Credentials, Credential{m, cmp.Or(c.Iterations, iterations[m])})
-	}
-	u.Result = human.Result(c.DryRun, u.Result)
-	if readPassword == nil {
-		return []User{u}, nil
-	}
-	password, err := readPassword()
-	if err == nil && !c.DryRun {
-		err = store(ctx, cl, u, password)
-	}
-	if err == nil && !c.DryRun && !c.Creates {
-		err = deleteSecondPasswords(ctx, cl, u)
-	}
-	if err != nil {
-		return nil, err
-	}
-	return []User{u}, nil
-}
 
 // User is a user with credentials. Its JSON names must not change, because scripts use them.
 type User struct {

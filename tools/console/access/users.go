@@ -2,11 +2,15 @@ package access
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"slices"
 	"strconv"
 	"strings"
 	"unicode"
+
+	"github.com/a-h/templ"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor/protocol/security/sasl"
 	"github.com/gregorbroker/gregor/tools/admin/user"
@@ -76,12 +80,15 @@ func planCreateUser(r *web.Request) (web.Plan, error) {
 	if err := cli.CheckUserName(r.Context(), name, true); err != nil {
 		return web.Plan{}, err
 	}
-	if _, err := user.Describe(r.Context(), r.Client, name); err == nil {
-		return web.Plan{}, web.Invalid("The user %s exists. Choose another name, or set the password in the list of users.", name)
-	} else if !errors.Is(err, user.ErrNoUser) {
-		return web.Plan{}, web.Explained(r, "user create", err)
+	plan, err := planCredentials(r, "user create", user.User{Name: name}, "Create user")
+	if err != nil {
+		return web.Plan{}, err
 	}
-	return planCredentials(r, "user create", user.User{Name: name}, "Create user")
+	access := user.ReadAccess(r.Context(), r.Client, name)
+	plan.Preview = templ.Join(plan.Preview, newUserAccess(name, access))
+	// The command itself fails if somebody has created the user meanwhile.
+	plan.Check = func(ctx context.Context, cl *kgo.Client) error { return access.CheckUnchanged(ctx, cl, name) }
+	return plan, nil
 }
 
 func passwordForm(r *web.Request) (web.View, error) {
@@ -94,7 +101,13 @@ func planPassword(r *web.Request) (web.Plan, error) {
 	if err != nil {
 		return web.Plan{}, err
 	}
-	return planCredentials(r, "user set-password", u, "Set password")
+	plan, err := planCredentials(r, "user set-password", u, "Set password")
+	plan.Check = isUnchanged(u)
+	return plan, err
+}
+
+func isUnchanged(u user.User) func(context.Context, *kgo.Client) error {
+	return func(ctx context.Context, cl *kgo.Client) error { return user.CheckUnchanged(ctx, cl, u) }
 }
 
 // planCredentials plans a password for a user. A new user has no credentials.
@@ -107,18 +120,19 @@ func planCredentials(r *web.Request, commandName string, before user.User, butto
 	if r.NumberField("iterations") != "" && (err != nil || iterations < sasl.MinIterations || iterations > sasl.MaxIterations) {
 		return web.Plan{}, web.Invalid("Iterations: write a number from %d to %d, or leave the field empty.", sasl.MinIterations, sasl.MaxIterations)
 	}
-	after, added := user.User{Name: before.Name}, []string{}
-	for _, m := range mechanisms {
-		old := iterationsOf(before, m)
-		if old == 0 && r.Field(m) == "" {
-			continue
-		} else if old == 0 {
-			added = append(added, m)
-		}
-		after.Credentials = append(after.Credentials, user.Credential{Mechanism: m, Iterations: cmp.Or(int32(iterations), old, sasl.MinIterations)})
-	}
-	if len(after.Credentials) == 0 {
+	added := slices.DeleteFunc(slices.Clone(mechanisms), func(m string) bool { return r.Field(m) == "" || iterationsOf(before, m) > 0 })
+	change := user.PasswordChange{Creates: len(before.Credentials) == 0, Mechanisms: added, Iterations: int32(iterations)}
+	if change.Creates && len(added) == 0 {
 		return web.Plan{}, web.Invalid("Choose at least one mechanism.")
+	}
+	after, err := change.Plan(r.Context(), r.Client, before.Name)
+	switch {
+	case errors.Is(err, user.ErrExists):
+		return web.Plan{}, web.Invalid("The user %s exists. Choose another name, or set the password in the list of users.", before.Name)
+	case errors.Is(err, user.ErrNotOffered):
+		return web.Plan{}, web.Invalid("The %v.", err)
+	case err != nil:
+		return web.Plan{}, web.Explained(r, commandName, err)
 	}
 	c := web.Gregor(commandName, before.Name).Input(password, true)
 	if len(added) < len(mechanisms) {
@@ -154,8 +168,9 @@ func planDeleteUser(r *web.Request) (web.Plan, error) {
 	if err != nil {
 		return web.Plan{}, err
 	}
-	return web.Plan{Preview: deleteUserPreview(r, u), Commands: []web.Command{web.Gregor("user delete", u.Name)},
-		Button: "Delete user", Destroys: u.Name, Next: web.Users.URL}, nil
+	preview := deleteUserPreview(r, u, user.ReadAccess(r.Context(), r.Client, u.Name))
+	return web.Plan{Preview: preview, Commands: []web.Command{web.Gregor("user delete", u.Name)},
+		Button: "Delete user", Destroys: u.Name, Check: isUnchanged(u), Next: web.Users.URL}, nil
 }
 
 func aclsURL(user string) string   { return web.URL(web.ACLs.URL, "principal", principalOf(user)) }
