@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -18,6 +17,7 @@ import (
 	"github.com/gregorbroker/gregor/tools/admin/group"
 	"github.com/gregorbroker/gregor/tools/admin/share"
 	"github.com/gregorbroker/gregor/tools/admin/topic"
+	"github.com/gregorbroker/gregor/tools/admin/user"
 	"github.com/gregorbroker/gregor/tools/apply/plan"
 	"github.com/gregorbroker/gregor/tools/apply/spec"
 	"github.com/gregorbroker/gregor/tools/human"
@@ -75,13 +75,14 @@ func (r *Run) readState(ctx context.Context, f *spec.File) (_ *plan.State, _ *sp
 	if len(f.ACLs) > 0 || mayRevoke {
 		errs = append(errs, in.readACLs(ctx), in.readCallerOperations(ctx))
 	}
-	if mayRemoveCredentials || slices.ContainsFunc(f.ACLs, func(a spec.ACL) bool { return acl.NeedsSettings(a.Principal) }) {
+	needsMechanisms := mayRemoveCredentials || slices.ContainsFunc(f.Users, func(u spec.User) bool { return len(u.Mechanisms) == 1 })
+	if needsMechanisms || slices.ContainsFunc(f.ACLs, func(a spec.ACL) bool { return acl.NeedsSettings(a.Principal) }) {
 		in.state.BrokerSettings = acl.BrokerSettings(ctx, r.Client)
 	}
-	if mayRemoveCredentials {
+	if needsMechanisms {
 		settings := in.state.BrokerSettings
-		in.state.NodeMechanisms = mechanismsIn(settings, prop.SASLMechanismInterBrokerProtocol.Name(), prop.SASLMechanismControllerProtocol.Name())
-		in.state.OfferedMechanisms = mechanismsIn(settings, prop.SASLEnabledMechanisms.Name())
+		in.state.NodeMechanisms = user.MechanismsIn(settings, prop.SASLMechanismInterBrokerProtocol.Name(), prop.SASLMechanismControllerProtocol.Name())
+		in.state.OfferedMechanisms = user.MechanismsIn(settings, prop.SASLEnabledMechanisms.Name())
 	}
 	return &in.state, f, errors.Join(errs...)
 }
@@ -95,18 +96,6 @@ func (r *reader) hasUndeclaredMechanism(declared []spec.User) bool {
 		}
 	}
 	return false
-}
-
-// mechanismsIn returns the SCRAM mechanisms that these keys name, for any listener. It returns all if the brokers do not show them.
-func mechanismsIn(settings map[string]string, keys ...string) []string {
-	used := ""
-	for key, value := range settings {
-		if slices.ContainsFunc(keys, func(name string) bool { return strings.HasSuffix(key, name) }) {
-			used += value
-		}
-	}
-	isUnused := func(mechanism string) bool { return used != "" && !strings.Contains(used, mechanism) }
-	return slices.DeleteFunc(slices.Clone(spec.Mechanisms), isUnused)
 }
 
 // readTopics reads all but the internal topics if names is nil.

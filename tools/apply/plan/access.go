@@ -73,6 +73,9 @@ func (p *planner) planUser(u spec.User) {
 	iterations := p.planPassword(u)
 	lacks := func(mechanism string) bool { return present[mechanism] == 0 && iterations[mechanism] == 0 }
 	isOffered := func(mechanism string) bool { return slices.Contains(p.state.OfferedMechanisms, mechanism) }
+	if offered := p.state.OfferedMechanisms; len(present) == 0 && len(u.Mechanisms) == 1 && len(offered) > 0 && !isOffered(u.Mechanisms[0]) {
+		p.problems.Add(u.At, "the user %s could not log in, because no listener offers %s: declare %s", u.Name, u.Mechanisms[0], offered[0])
+	}
 	for _, mechanism := range slices.Sorted(maps.Keys(present)) {
 		switch {
 		case u.Mechanisms == nil || slices.Contains(u.Mechanisms, mechanism):
