@@ -107,18 +107,27 @@ func askAuditTopic(ctx context.Context, broker kmsg.Requestor, id int32) (string
 	return "", err
 }
 
+// allEvents is the choice that includes the logins. The default leaves them out, because each connection is one.
+const allEvents = "all"
+
 // auditEvents are the choices of the filter.
-var auditEvents = []web.Option{{Text: "All"}, {Value: audit.Changed, Text: "Changes"}, {Value: audit.Failed, Text: "Failed changes"},
+var auditEvents = []web.Option{{Text: "All but logins"}, {Value: allEvents, Text: "All"},
+	{Value: audit.Changed, Text: "Changes"}, {Value: audit.Failed, Text: "Failed changes"},
 	{Value: audit.Denied, Text: "Denied requests"}, {Value: audit.LoggedIn, Text: "Logins"}, {Value: audit.LoginFailed, Text: "Failed logins"}}
 
-// auditFilter selects the entries of one event that contain every word. It returns nil if both are empty.
+// auditFilter selects the entries of a choice of auditEvents that contain every word. It returns nil if that selects all.
 func auditFilter(words, event string) (*filter.Filter, error) {
 	if !slices.ContainsFunc(auditEvents, func(o web.Option) bool { return o.Value == event }) {
 		return nil, web.Invalid("Choose an event from the list.")
 	}
 	var all []filter.Matcher
-	if event != "" {
-		all = append(all, filter.Text(`"event":"`+event+`"`))
+	switch event {
+	case allEvents:
+	case "":
+		isLogin := hasEvent(audit.LoggedIn)
+		all = append(all, func(ctx context.Context, line []byte) bool { return !isLogin(ctx, line) })
+	default:
+		all = append(all, hasEvent(event))
 	}
 	for word := range strings.FieldsSeq(words) {
 		quoted, _ := json.Marshal(word) // an entry has the word in this form
@@ -135,6 +144,8 @@ func auditFilter(words, event string) (*filter.Filter, error) {
 	}), nil
 }
 
+func hasEvent(event string) filter.Matcher { return filter.Text(`"event":"` + event + `"`) }
+
 // shownChanges limits the changes that the page shows of one entry.
 const shownChanges = 20
 
@@ -144,12 +155,6 @@ type auditEntry struct {
 	time    time.Time
 	changes []auditChange
 	isCut   bool // it has more changes
-}
-
-// auditChange keeps the values as JSON, so that numbers stay exact.
-type auditChange struct {
-	Record   string
-	Old, New json.RawMessage
 }
 
 // parseEntry reads as many fields as the beginning of a line has. The event is "" if the line is no entry.
@@ -217,53 +222,6 @@ func (e auditEntry) resources() string {
 		return strings.Join(names[:named], ", ") + " and more"
 	}
 	return cmp.Or(strings.Join(names, ", "), web.Unknown)
-}
-
-// resource returns the topic, user or other resource that a change names, or "".
-func (c auditChange) resource() string {
-	var named struct {
-		Topic, User, Resource, ResourceName string
-		ResourceType                        int8
-	}
-	_ = json.Unmarshal(c.Old, &named) // most values have none of these fields
-	_ = json.Unmarshal(c.New, &named)
-	switch {
-	case named.Topic != "":
-		return "TOPIC:" + named.Topic
-	case named.User != "":
-		return "USER:" + named.User
-	case c.Record == "ConfigRecord":
-		return kmsg.ConfigResourceType(named.ResourceType).String() + ":" + cmp.Or(named.ResourceName, "default")
-	}
-	return named.Resource
-}
-
-// cells returns what has changed, with its old and new value.
-func (c auditChange) cells() (what, old, new string) {
-	what = strings.TrimSuffix(c.Record, "Record")
-	var config struct {
-		Name  string
-		Value json.RawMessage
-	}
-	if c.Record == "ConfigRecord" && json.Unmarshal(c.New, &config) == nil {
-		what, c.New = config.Name, config.Value
-	}
-	return what, auditValue(c.Old), auditValue(c.New)
-}
-
-func auditValue(value json.RawMessage) string {
-	switch {
-	case len(value) == 0 || string(value) == "null":
-		return "none"
-	case value[0] == '"':
-		value = rawjson.Unquote(value)
-	default:
-		value = rawjson.AppendReadable(nil, value)
-	}
-	if shown := prefix(value, shownPartBytes); len(shown) < len(value) {
-		return string(shown) + "…"
-	}
-	return string(value)
 }
 
 func (e auditEntry) result() (web.Tone, string) {
