@@ -14,7 +14,7 @@ import (
 func TestAuditLogShowsChangesInWords(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, gregortest.ClusterOptions{Users: []gregortest.User{{Name: "root", Super: true}},
-		Properties: map[string]string{"gregor.audit.log.file": filepath.Join(t.TempDir(), "audit.log"), "gregor.audit.log.topic": "trail"},
+		Properties:     map[string]string{"gregor.audit.log.file": filepath.Join(t.TempDir(), "audit.log"), "gregor.audit.log.topic": "trail"},
 		NodeProperties: map[int]map[string]string{2: {"gregor.audit.log.file": filepath.Join(t.TempDir(), "audit.log")}},
 		Topics:         []gregortest.Topic{{Name: "orders"}}})
 	if _, err := c.AddBroker(); err != nil {

@@ -45,6 +45,18 @@ func TestTheConsoleWorksBelowAPath(t *testing.T) {
 			}
 		}
 	}
+	if _, lines := b.download(b.records(prefix + "/topics/t/records").link("JSON lines")); !strings.Contains(lines, `"offset":0`) {
+		t.Errorf("the export is %s", lines)
+	}
+	tail := b.listen(b.records(prefix + "/topics/t/records?live=on").eventsURL())
+	tail.until(func(e serverEvent, _ *page) bool { return e.After != "" })
+	writeRecords(t, cl, "t", kgo.StringRecord("live"))
+	_, rows := tail.until(func(_ serverEvent, p *page) bool { return p.recordRows(5) != nil })
+	rows.hasValues("live").click("1").has("Partition 0, offset 1")
+
+	if out := b.post(prefix + "/logout").has("Log in"); out.url != prefix+"/login" || len(b.http.Jar.Cookies(tail.resp.Request.URL)) > 0 {
+		t.Errorf("the logout has kept the cookie, or leads to %s", out.url)
+	}
 	for _, wrong := range []string{"//other.example", "kafka", `/"`, "/a/../b"} {
 		b.get(prefix + "/?prefix=" + url.QueryEscape(wrong)).is(http.StatusBadRequest)
 	}
