@@ -174,6 +174,7 @@ func (s *suite) all() {
 	s.run("upgrade/last-release", upgradeAndBack)
 	s.mirrors()
 	s.apply()
+	s.webConsole()
 	s.networks()
 	s.login()
 	s.dirs()
