@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/gregorbroker/gregor/gregortest"
+	"github.com/gregorbroker/gregor/tests/rig"
 	"github.com/gregorbroker/gregor/tools/cli"
 )
 
@@ -25,8 +25,7 @@ func (s slowTypist) Read(p []byte) (int, error) {
 
 func TestUserCommandsKnowTheStateOfTheCluster(t *testing.T) {
 	t.Parallel()
-	c := gregortest.Start(t, gregortest.ClusterOptions{InMemory: true,
-		Properties: map[string]string{"listener.name.client.sasl.enabled.mechanisms": "SCRAM-SHA-512"}})
+	c := rig.StartOnSockets(t, rig.Options{Properties: map[string]string{"listener.name.client.sasl.enabled.mechanisms": "SCRAM-SHA-512"}})
 	run := func(line string, meanwhile func(), want string) {
 		var out strings.Builder
 		root := &cobra.Command{Use: "gregor", SilenceUsage: true}
