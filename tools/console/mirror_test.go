@@ -56,9 +56,9 @@ func TestCopyOfAMirror(t *testing.T) {
 	const closed = "The topic orders is closed"
 	record := b.records("/topics/orders/records/0/4")
 	for _, address := range []string{"/topics/orders/produce", record.link("Send again"), record.link("Delete this key")} {
-		b.get(address).is(http.StatusBadRequest).has(closed, "gregor mirror promote").lacks("Preview")
+		b.get(address).is(http.StatusForbidden).has(closed, "gregor mirror promote").lacks("Preview")
 	}
-	b.post("/topics/orders/produce", "value", "x").is(http.StatusBadRequest).has(closed)
+	b.post("/topics/orders/produce", "value", "x").is(http.StatusForbidden).has(closed)
 
 	cancel()
 	mirror.Wait()
