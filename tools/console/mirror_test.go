@@ -54,8 +54,8 @@ func TestCopyOfAMirror(t *testing.T) {
 	b.await("/topics/orders/records", "new")
 
 	const closed = "The topic orders is closed"
-	record := b.records("/topics/orders/records/0/4")
-	for _, address := range []string{"/topics/orders/produce", record.link("Send again"), record.link("Delete this key")} {
+	record := b.records("/topics/orders/records/0/4").has("Key last").lacks("Send again", "Delete this key")
+	for _, address := range []string{"/topics/orders/produce", record.url + "/again", record.url + "/delete-key"} {
 		b.get(address).is(http.StatusForbidden).has(closed, "gregor mirror promote").lacks("Preview")
 	}
 	b.post("/topics/orders/produce", "value", "x").is(http.StatusForbidden).has(closed)
