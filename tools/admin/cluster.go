@@ -41,6 +41,13 @@ func ClusterOperations(ctx context.Context, to kmsg.Requestor) (int32, error) {
 	return resp.ClusterAuthorizedOperations, kerr.ErrorForCode(resp.ErrorCode)
 }
 
+// MayDescribeCluster lets a caller leave out an optional request, whose denial the audit log would record. It is true if
+// the broker does not say.
+func MayDescribeCluster(ctx context.Context, to kmsg.Requestor) bool {
+	allowed, err := ClusterOperations(ctx, to)
+	return err != nil || allowed < 0 || allowed&(1<<kmsg.ACLOperationDescribe) != 0
+}
+
 // Versions returns the requests and features of a node, and its answers for the capabilities.
 func Versions(ctx context.Context, node kmsg.Requestor, asked ...extensions.Capability[extensions.Peer]) (*kmsg.ApiVersionsResponse, error) {
 	req := kmsg.NewPtrApiVersionsRequest()

@@ -83,7 +83,10 @@ func Read(ctx context.Context, cl *kgo.Client, names []string) (found admin.Topi
 		names = slices.Collect(maps.Keys(found))
 	}
 	var errs []error
-	moving, err := moves.List(ctx, cl, nil)
+	var moving map[moves.Key]moves.Reassignment
+	if admin.MayDescribeCluster(ctx, cl) {
+		moving, err = moves.List(ctx, cl, nil)
+	}
 	// Users who may only describe topics see no moves, and Kafka before 2.4 shows none.
 	if err != nil && !errors.Is(err, kerr.ClusterAuthorizationFailed) && !admin.LacksRequest(ctx, cl, kmsg.ListPartitionReassignments) {
 		errs = append(errs, err)
