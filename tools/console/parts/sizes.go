@@ -3,6 +3,7 @@ package parts
 import (
 	"time"
 
+	"github.com/gregorbroker/gregor/tools/admin"
 	"github.com/gregorbroker/gregor/tools/admin/logdir"
 	"github.com/gregorbroker/gregor/tools/console/web"
 )
@@ -15,6 +16,9 @@ const DetailTimeout = 5 * time.Second
 func LogDirs(r *web.Request, brokers []int32, topics []string) ([]logdir.Dir, error) {
 	limited, cancel := r.WithTimeout(DetailTimeout)
 	defer cancel()
+	if !admin.MayDescribeCluster(limited.Context(), r.Client) {
+		return nil, nil
+	}
 	dirs, err := logdir.Describe(limited.Context(), r.Client, brokers, topics)
 	if len(dirs) == 0 && web.IsDenied(err) {
 		return nil, nil

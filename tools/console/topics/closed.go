@@ -27,6 +27,7 @@ func closedMarks(r *web.Request, names ...string) map[string]closedMark {
 	limited, cancel := r.WithTimeout(parts.DetailTimeout)
 	defer cancel()
 	key, marks := prop.GregorMirrorSource.Name(), map[string]closedMark{}
+	names = limited.PermittedTopics(kmsg.ACLOperationDescribeConfigs, names)
 	found, _ := config.Ask(limited.Context(), r.Client, kmsg.ConfigResourceTypeTopic, names, key)
 	hasCopies := false
 	for i := range found {

@@ -57,7 +57,7 @@ func describe(r *web.Request, commandName string) (details, error) {
 	var dirsErr error
 	var asking sync.WaitGroup
 	asking.Go(func() { dirs, dirsErr = parts.TopicSizes(r, []string{nameOf(r)}) })
-	list, err := topic.Describe(r.Context(), r.Client, nameOf(r))
+	list, err := describePermitted(r)
 	if asking.Wait(); len(list) == 0 {
 		return details{}, web.Explained(r, commandName, err)
 	}
@@ -71,6 +71,18 @@ func describe(r *web.Request, commandName string) (details, error) {
 		d.bytes = -1
 	}
 	return d, nil
+}
+
+// describePermitted leaves out the configurations if the user may not read them.
+func describePermitted(r *web.Request) ([]topic.Topic, error) {
+	if r.May(kmsg.ACLOperationDescribeConfigs, nameOf(r)) {
+		return topic.Describe(r.Context(), r.Client, nameOf(r))
+	}
+	found, list, err := topic.Read(r.Context(), r.Client, []string{nameOf(r)})
+	if len(list) == 0 {
+		return nil, err
+	}
+	return list, errors.Join(err, addRecords(r, found, []row{{Topic: &list[0]}}))
 }
 
 func topicPage(r *web.Request) (web.View, error) {

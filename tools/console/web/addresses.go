@@ -3,6 +3,8 @@ package web
 import (
 	"net/url"
 	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // The sections of the navigation.
@@ -28,14 +30,18 @@ func TopicURL(name string) string { return "/topics/" + url.PathEscape(name) }
 // BrokerURL returns the address of a broker's page.
 func BrokerURL(id int32) string { return "/brokers/" + strconv.Itoa(int(id)) }
 
-// TopicTabs returns the pages of a topic.
+// TopicTabs returns the pages of a topic that the user may open.
 func TopicTabs(r *Request, name string) []Link {
 	base := TopicURL(name)
 	tabs := []Link{{"Partitions", base}}
-	if !r.Site.HideRecords {
+	if !r.Site.HideRecords && r.May(kmsg.ACLOperationRead, name) {
 		tabs = append(tabs, Link{"Records", base + "/records"})
 	}
-	return append(tabs, Link{"Groups", base + "/groups"}, Link{"Configuration", base + "/config"})
+	tabs = append(tabs, Link{"Groups", base + "/groups"})
+	if r.May(kmsg.ACLOperationDescribeConfigs, name) {
+		tabs = append(tabs, Link{"Configuration", base + "/config"})
+	}
+	return tabs
 }
 
 func isCurrent(r *Request, tab Link) bool {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -56,6 +57,49 @@ func (r *Request) May(op kmsg.ACLOperation, topic string) bool {
 	return r.operationsOn("topic "+topic, func(ctx context.Context) operations {
 		return r.topicOperations(ctx, []string{topic})
 	}).allow(op)
+}
+
+// MayOnCluster is like May for the cluster.
+func (r *Request) MayOnCluster(op kmsg.ACLOperation) bool { return OnCluster(op)(r, nil) }
+
+// PermittedTopics returns the topics on which the user may do an operation, with one request. A page that refreshes asks
+// only for these, because the audit log records each denial. Any goroutine may call it.
+func (r *Request) PermittedTopics(op kmsg.ACLOperation, topics []string) []string {
+	permitted := slices.Clone(topics)
+	req := admin.MetadataRequest(append([]string{}, topics...))
+	req.IncludeTopicAuthorizedOperations = true
+	resp, err := req.RequestWith(r.Context(), r.Client)
+	if err != nil {
+		return permitted
+	}
+	for _, t := range resp.Topics {
+		if t.Topic != nil && !operations(t.AuthorizedOperations).allow(op) {
+			permitted = without(permitted, *t.Topic)
+		}
+	}
+	return permitted
+}
+
+// PermittedQueues is like PermittedTopics for queues.
+func (r *Request) PermittedQueues(op kmsg.ACLOperation, queues []string) []string {
+	if len(queues) == 0 {
+		return nil
+	}
+	permitted := slices.Clone(queues)
+	resp, err := (&kmsg.ShareGroupDescribeRequest{GroupIDs: queues, IncludeAuthorizedOperations: true}).RequestWith(r.Context(), r.Client)
+	if err != nil {
+		return permitted
+	}
+	for _, g := range resp.Groups {
+		if g.ErrorCode == 0 && !operations(g.AuthorizedOperations).allow(op) {
+			permitted = without(permitted, g.GroupID)
+		}
+	}
+	return permitted
+}
+
+func without(names []string, name string) []string {
+	return slices.DeleteFunc(names, func(other string) bool { return other == name })
 }
 
 // offers reports whether a page shows the button for an action.
