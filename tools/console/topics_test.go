@@ -123,7 +123,7 @@ func TestTopicsFollowThePermissionsOfTheUser(t *testing.T) {
 		ACLs:  []gregortest.ACL{{User: "guest", Operation: "Describe", Resource: "Topic", Name: "open"}}})
 	guest := open(t, c, "guest")
 	guest.await("/topics", "open In sync 1 1 0 0 B").lacks("secret", "AUTHORIZATION")
-	guest.get("/").has("Not checked, because you have no permission", "Topics 1", "CLUSTER_AUTHORIZATION_FAILED", "Broker 1 Running")
+	guest.get("/").has("Not checked, because you have no permission", "Topics 1", "requires permission to describe the cluster", "Broker 1 Running")
 	guest.get("/brokers/1").has("open 0 Leader").lacks("secret")
 	for _, path := range []string{"/topics/secret", "/topics/secret/delete", "/topics/open/config", "/brokers/1/config"} {
 		guest.get(path).is(http.StatusForbidden).has("gregor acl allow")

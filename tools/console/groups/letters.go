@@ -62,7 +62,12 @@ func countLetters(r *web.Request, queues ...string) (map[string]deadLetters, err
 }
 
 func findLetterTopics(r *web.Request, queues []string) (map[string]deadLetters, error) {
+	const deniedNote = "This requires permission to describe the queue's configuration"
 	out := map[string]deadLetters{}
+	for _, name := range queues {
+		out[name] = deadLetters{count: -1, note: deniedNote}
+	}
+	queues = r.PermittedQueues(kmsg.ACLOperationDescribeConfigs, queues)
 	for _, name := range queues {
 		out[name] = deadLetters{count: -1, note: "A broker has not answered"}
 	}
@@ -73,7 +78,7 @@ func findLetterTopics(r *web.Request, queues []string) (map[string]deadLetters, 
 	for _, resource := range resources {
 		d := deadLetters{count: -1, note: "The queue has no dead-letter topic"}
 		if err := kerr.ErrorForCode(resource.ErrorCode); web.IsDenied(err) {
-			d.note = "This requires permission to describe the queue's configuration"
+			d.note = deniedNote
 		} else if err != nil {
 			d.note = err.Error()
 		}

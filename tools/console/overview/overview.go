@@ -8,6 +8,7 @@ import (
 
 	"github.com/a-h/templ"
 
+	"github.com/gregorbroker/gregor/tools/admin"
 	"github.com/gregorbroker/gregor/tools/admin/cluster"
 	"github.com/gregorbroker/gregor/tools/admin/doctor"
 	"github.com/gregorbroker/gregor/tools/admin/logdir"
@@ -108,6 +109,9 @@ func brokersPart(r *web.Request) templ.Component {
 }
 
 func quorumPart(r *web.Request) templ.Component {
+	if !admin.MayDescribeCluster(r.Context(), r.Client) {
+		return web.Empty("This requires permission to describe the cluster")
+	}
 	state, err := quorum.Ask(r.Context(), r.Client)
 	if err != nil {
 		return web.Problem(r, web.Explained(r, "quorum", err))
