@@ -75,6 +75,20 @@ func ParseTime(text string) (time.Time, bool) {
 	return time.UnixMilli(max(t.UnixMilli(), 0)).UTC(), ok
 }
 
+// DayAfter returns the start of the next day, if the text is a date without a time.
+func DayAfter(text string) (_ time.Time, isDate bool) {
+	day, err := time.Parse(time.DateOnly, strings.TrimSuffix(text, " UTC"))
+	return day.AddDate(0, 0, 1), err == nil
+}
+
+// CheckDays rejects the same date in --from and --until. It looks like one day, but selects nothing.
+func CheckDays(from, until string) error {
+	if next, isDate := DayAfter(until); isDate && from == until {
+		return human.Usage("--until %s ends before that day; write --until %s to include it", until, next.Format(time.DateOnly))
+	}
+	return nil
+}
+
 func parseTime(text string, now time.Time) (time.Time, bool) {
 	if ms, err := strconv.ParseInt(text, 10, 64); err == nil && isEpochMs(text) {
 		return time.UnixMilli(ms), true

@@ -99,6 +99,9 @@ func (f *copyFlags) options(cmd *cobra.Command) (o topiccopy.Options, err error)
 	if o.Until, err = admin.ParsePosition("until", f.until); err != nil {
 		return o, err
 	}
+	if err := admin.CheckDays(f.from, f.until); err != nil {
+		return o, err
+	}
 	if f.partitioner != "" {
 		if o.Partitioner, err = keyhash.Parse(f.partitioner); err != nil {
 			return o, human.Usage("--partitioner: %v", err)

@@ -29,14 +29,18 @@ type Matcher func(ctx context.Context, data []byte) bool
 // Filter selects records. The zero value selects all. Only one goroutine may use it.
 type Filter struct {
 	terms               []Matcher
-	key, value, headers bool   // the parts that are searched
+	key, value, headers bool // the parts that are searched
+	hasPath             bool
 	header, decoded     []byte // buffers
 }
 
-// Parse returns nil for an empty query. `as` is text, regex or json, and `in` is key, value or headers. If they are
-// empty, it looks for a text in all parts.
+// Parse returns nil for an empty query. `as` is text, regex or json, and `in` is key, value or headers. An empty `in`
+// means all parts. With an empty `as`, blanks around a term are ignored, and a term that begins like $.id is a JSON path.
 func Parse(query, as, in string) (_ *Filter, err error) {
 	f := &Filter{key: in == "" || in == "key", value: in == "" || in == "value", headers: in == "" || in == "headers"}
+	if as == "" {
+		query = trimBlanks(query)
+	}
 	switch {
 	case query == "":
 		return nil, nil
@@ -45,7 +49,8 @@ func Parse(query, as, in string) (_ *Filter, err error) {
 	case !f.key && !f.value && !f.headers:
 		return nil, fmt.Errorf("%q is not a part of a record: write key, value or headers", in)
 	}
-	for i, term := range split(query, " AND ", as == "json") {
+	f.hasPath = as == "json" || as == "" && slices.ContainsFunc(split(query, " AND ", false), isRootedPath)
+	for i, term := range split(query, " AND ", f.hasPath) {
 		var match Matcher
 		switch {
 		case i == maxTerms:
@@ -55,7 +60,9 @@ func Parse(query, as, in string) (_ *Filter, err error) {
 		case as == "regex":
 			match, err = parseRegexp(term)
 			match = f.inAnySpelling(term, match)
-		case as == "text" || as == "":
+		case as == "":
+			match, err = f.parseTextOrPath(trimBlanks(term))
+		case as == "text":
 			match = f.inAnySpelling(term, Text(term))
 		default:
 			err = fmt.Errorf("%q is not a kind of filter: write text, regex or json", as)
@@ -67,6 +74,23 @@ func Parse(query, as, in string) (_ *Filter, err error) {
 	}
 	return f, nil
 }
+
+// parseTextOrPath parses a term whose kind the user has not named.
+func (f *Filter) parseTextOrPath(term string) (Matcher, error) {
+	condition, err := parseCondition(term)
+	if isRootedPath(term) {
+		return condition, err
+	}
+	text := f.inAnySpelling(term, Text(term))
+	if err != nil || !f.hasPath {
+		return text, nil
+	}
+	// Beside a path, total > 100 may be another one.
+	return func(ctx context.Context, data []byte) bool { return text(ctx, data) || condition(ctx, data) }, nil
+}
+
+// HasPath reports whether the filter has a JSON path, which needs decoded records.
+func (f *Filter) HasPath() bool { return f.hasPath }
 
 // OfValues returns a filter that selects the records whose value matches.
 func OfValues(match Matcher) *Filter { return &Filter{value: true, terms: []Matcher{match}} }

@@ -118,6 +118,7 @@ type condition struct {
 	operator string // "" if the path only has to exist
 	literal  []byte // JSON
 	text     []byte // of a literal that is a string
+	number   []byte // see numberIn
 }
 
 func parseCondition(query string) (Matcher, error) {
@@ -136,6 +137,7 @@ func parseCondition(query string) (Matcher, error) {
 			}
 			c.literal, _ = json.Marshal(strings.Trim(m[2], "'")) // a word, or a text in single quotes
 		}
+		c.number = numberIn(c.literal)
 		if c.literal[0] == '"' {
 			c.text = rawjson.Unquote(c.literal)
 		}
@@ -172,14 +174,15 @@ func anyValue(path []step, value []byte, f func([]byte) bool) bool {
 	}
 }
 
-// compare orders numbers and strings. Values of different types are only unequal.
+// compare orders numbers and strings. Beside a number, a string with a number counts as one, because the JSON of Protobuf
+// has 64-bit numbers as strings. Other values of different types are only unequal.
 func (c *condition) compare(value []byte) bool {
 	var order int
 	switch {
 	case value[0] == '"' && c.literal[0] == '"':
 		order = bytes.Compare(rawjson.Unquote(value), c.text)
-	case isNumber(value) && isNumber(c.literal):
-		order = compareNumbers(value, c.literal)
+	case c.number != nil && numberIn(value) != nil:
+		order = compareNumbers(numberIn(value), c.number)
 	case !bytes.Equal(value, c.literal):
 		return c.operator == "!="
 	}
@@ -193,6 +196,20 @@ func (c *condition) compare(value []byte) bool {
 }
 
 func isNumber(token []byte) bool { return token[0] == '-' || '0' <= token[0] && token[0] <= '9' }
+
+// numberIn returns a number, or the content of a string that is exactly a JSON number. It returns nil for other tokens.
+func numberIn(token []byte) []byte {
+	if isNumber(token) {
+		return token
+	}
+	if token[0] != '"' || len(token) < 3 {
+		return nil
+	}
+	if content := token[1 : len(token)-1]; isNumber(content) && isNumber(content[len(content)-1:]) && json.Valid(content) {
+		return content
+	}
+	return nil
+}
 
 // compareNumbers compares two JSON numbers of any length without rounding.
 func compareNumbers(a, b []byte) int {

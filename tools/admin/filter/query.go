@@ -5,12 +5,24 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"unicode"
 
+	"github.com/gregorbroker/gregor/internal/lazyregexp"
 	"github.com/gregorbroker/gregor/tools/admin/rawjson"
 )
 
 // maxTerms limits the parts of a query, each of which reads a record once.
 const maxTerms = 8
+
+// rootedPath leaves out a price such as $.50.
+var rootedPath = lazyregexp.New(`^\$(\[|\.\D)`)
+
+func isRootedPath(term string) bool { return rootedPath.MatchString(trimBlanks(term)) }
+
+// trimBlanks also removes the invisible characters that a copy from a web page or a spreadsheet can have.
+func trimBlanks(text string) string {
+	return strings.TrimFunc(text, func(r rune) bool { return unicode.IsSpace(r) || unicode.Is(unicode.Cf, r) })
+}
 
 // split returns the parts of a text between the separators. In a JSON path, quotes protect a separator.
 func split(text, separator string, hasQuotes bool) (parts []string) {

@@ -88,7 +88,7 @@ func Command() *cobra.Command {
   gregor consume orders --decode | jq .total
   gregor consume orders --partition 2 --from 2026-01-31
   gregor consume orders --from 2h --until 1h --filter 'paid AND Köln'
-  gregor consume orders --decode --filter '$.total >= 100' --filter-as json -n 1
+  gregor consume orders --decode --filter '$.total >= 100' -n 1
   gregor consume orders --group export >> orders.txt
   gregor consume mails --share senders -n 10`,
 		Args: command.Named("name a topic: gregor consume TOPIC ('gregor topic list' shows them)"),
@@ -112,7 +112,7 @@ func Command() *cobra.Command {
 	fl.StringVar(&f.from, "from", "start", "`position` to begin at: start or earliest, end or latest, an offset, -N for the last N records of each partition, a date like 2026-01-31, a time like 2026-01-31T12:00:00Z (UTC without a zone) or 1769860800000, or a duration like 15m or 2d before now")
 	fl.StringVar(&f.until, "until", "end", "`position` to end before, written like --from; it never waits for records")
 	fl.StringVar(&f.query, "filter", "", "print only the records that match this `query`; AND joins up to 8 parts")
-	fl.StringVar(&f.queryAs, "filter-as", "text", "`kind` of the filter: text in any case, regex (RE2), or json for a path with a comparison, like $.items[*].id == \"a\"")
+	fl.StringVar(&f.queryAs, "filter-as", "", "`kind` of the filter: text in any case, regex (RE2), or json for a path with a comparison, like $.items[*].id == \"a\" (default: json for a part that begins like this path, and otherwise text without the blanks around it)")
 	fl.StringVar(&f.queryIn, "filter-in", "", "`part` of the records that the filter reads: key, value or headers (default: all)")
 	fl.Int32SliceVar(&f.partitions, "partition", nil, "read only the partitions with these `numbers`, comma separated")
 	fl.StringVarP(&f.group, "group", "g", "", "begin at the offsets of this consumer `group`, and commit; --from is for partitions without an offset")

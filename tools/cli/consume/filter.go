@@ -19,11 +19,11 @@ import (
 // parseFilter sets f.filter and f.key.
 func (f *flags) parseFilter(cmd *cobra.Command) (err error) {
 	given := cmd.Flags().Changed
-	if f.query == "" && (given("filter") || given("filter-as") || given("filter-in")) {
-		return human.Usage("--filter: write what to look for, such as --filter paid")
-	}
 	if f.filter, err = filter.Parse(f.query, f.queryAs, f.queryIn); err != nil {
 		return human.Usage("--filter: %v", err)
+	}
+	if f.filter == nil && (given("filter") || given("filter-as") || given("filter-in")) {
+		return human.Usage("--filter: write what to look for, such as --filter paid")
 	}
 	if given("key") {
 		f.key = append([]byte{}, f.keyText...)
@@ -63,7 +63,7 @@ func isSameJSON(a, b []byte) bool {
 
 // filterSelection returns the selection of --filter.
 func (f *flags) filterSelection() selection {
-	mayNeedDecode := f.decoding == nil && f.queryAs == "json" && f.queryIn != "headers" // until a record matches
+	mayNeedDecode := f.decoding == nil && f.filter.HasPath() && f.queryIn != "headers" // until a record matches
 	searched := schema.Value
 	if f.queryIn == "key" {
 		searched = schema.Key

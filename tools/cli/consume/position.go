@@ -45,7 +45,7 @@ func (f *flags) parseRange() (from position, err error) {
 	if from.kind == f.stop.kind && isReversed {
 		return from, human.Usage("--until %s is before --from %s; swap them", f.until, f.from)
 	}
-	return from, nil
+	return from, admin.CheckDays(f.from, f.until)
 }
 
 // checkUntil sends requests only for an offset that looks like a time. The reader reports the errors of topics.
