@@ -96,8 +96,8 @@ func (d *Decoder) Decode(ctx context.Context, topic string, part Part, data, hea
 		out.Type, out.Message = s.Format(), s.MessageName(payload)
 		out.JSON, err = d.Convert(s, payload)
 	}
-	// A number or a UUID as a key, and any data that begins with the byte 1, often look like an id by chance.
-	byChance := header == nil && (id.IsGUID || part == Key && (len(data) == 8 || len(data) == 16))
+	// A number of 8 bytes, a UUID as a key, and any data that begins with the byte 1, often look like an id by chance.
+	byChance := header == nil && (id.IsGUID || len(data) == 8 || part == Key && len(data) == 16)
 	if err != nil && byChance && (!IsOutage(err) || errors.Is(err, ErrNoRegistry)) {
 		return Decoded{}
 	} else if err != nil {

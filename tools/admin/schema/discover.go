@@ -25,7 +25,7 @@ const (
 	otherBrokersWait = 300 * time.Millisecond
 )
 
-// ErrNoRegistry means that the user has named no registry, and the cluster shows none.
+// ErrNoRegistry means that the user has named no registry, and that each running broker says that it serves none.
 var ErrNoRegistry = errors.New("no schema registry is known")
 
 // server is a broker that serves the cluster's registry.
@@ -80,14 +80,18 @@ func discover(ctx context.Context, c dial.Connection, cl *kgo.Client) (found []*
 			return nil, fmt.Errorf("looking for the schema registry: %w", context.Cause(ctx))
 		}
 	}
-	if found == nil {
-		return nil, errNoRegistry(cmp.Or(failure, errors.New("no broker has "+listenerKey)))
+	switch {
+	case found != nil:
+		return found, nil
+	case failure != nil: // the broker that has not answered may serve it
+		return nil, errUnreachable(failure)
 	}
-	return found, nil
+	return nil, fmt.Errorf("%w: no broker has %s. Name one with --registry URL", ErrNoRegistry, listenerKey)
 }
 
-func errNoRegistry(cause error) error {
-	return fmt.Errorf("%w: %v. Name one with --registry URL", ErrNoRegistry, cause)
+// errUnreachable is no ErrNoRegistry, because callers would then treat records as if they had no schema.
+func errUnreachable(cause error) error {
+	return fmt.Errorf("looking for the schema registry: %w. Name one with --registry URL", cause)
 }
 
 // askBroker returns nil for a broker without a registry.

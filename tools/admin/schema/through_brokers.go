@@ -34,7 +34,7 @@ func (t *transport) useOwn(found []*server, d *conn.Dialer) (shown []string, pro
 		}
 	}
 	if t.URLs == nil {
-		return nil, errNoRegistry(problem)
+		return nil, errUnreachable(problem)
 	}
 	dialer := *d
 	dialer.Connect = t.Connect
