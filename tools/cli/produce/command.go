@@ -2,6 +2,7 @@
 package produce
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -177,6 +178,9 @@ func (f *flags) run(cmd *cobra.Command, topic string) error {
 	progress.bar.End()
 	if err = outcome.asError(topic); err != nil {
 		err = f.Error(err)
+	}
+	if settings.dryRun && cli.IsEmbedded(cmd.Context()) { // the console's preview has one line, and shows only the error
+		err = cmp.Or(outcome.FirstFailure, err)
 	}
 	return errors.Join(err, f.printResult(cmd, result{settings.dryRun, outcome.Written, topic, p.placement.unmatched}))
 }

@@ -2,6 +2,7 @@ package produce
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -17,6 +18,9 @@ import (
 // batchOverhead is the size of the header of a batch, and recordOverhead the largest size of a record's length,
 // attributes, timestamp and offset.
 const batchOverhead, recordOverhead = 61, 21
+
+// leastRecordOverhead is the smallest size of the same fields.
+const leastRecordOverhead = 4
 
 // recordSize returns an upper bound for the bytes of a record in a batch. Java's producer uses the same.
 func recordSize(l *line) int {
@@ -51,11 +55,16 @@ type topicRules struct {
 	compacted bool
 	schemas   schemaRules
 	source    string // gregor.mirror.source, which closes the topic
+	failure   error  // why the brokers have not described the topic, other than a missing permission
 }
 
 // describeRules returns the zero value if the user may not see the configuration. The brokers then check each record.
 func describeRules(ctx context.Context, cl *kgo.Client, topic string) (rules topicRules) {
-	entries, _ := config.Describe(ctx, cl, config.Resource{Kind: kmsg.ConfigResourceTypeTopic, Name: topic}, true)
+	entries, err := config.Describe(ctx, cl, config.Resource{Kind: kmsg.ConfigResourceTypeTopic, Name: topic}, true)
+	// The broker that answers may not know a new topic yet.
+	if err != nil && !errors.Is(err, kerr.TopicAuthorizationFailed) && !errors.Is(err, kerr.UnknownTopicOrPartition) {
+		rules.failure = fmt.Errorf("read the configuration of topic %s: %w", topic, err)
+	}
 	for _, e := range entries {
 		switch {
 		case e.Value == nil:
@@ -77,7 +86,7 @@ func (t topicRules) check(l *line, compressed bool) error {
 	switch {
 	case t.compacted && l.key == nil:
 		return fmt.Errorf("%w; the topic is compacted, so each record needs a key", kerr.InvalidRecord)
-	case t.maxBytes > 0 && !compressed && batchOverhead+len(l.key)+len(l.value) > t.maxBytes:
+	case t.maxBytes > 0 && !compressed && batchOverhead+l.size-recordOverhead+leastRecordOverhead > t.maxBytes:
 		return t.tooLarge(l)
 	}
 	return t.schemas.check(l)

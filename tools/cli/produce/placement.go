@@ -87,6 +87,8 @@ func (p *placement) place(lines []line, l line) ([]line, error) {
 		return p.checkTombstone(lines, l)
 	case l.value == nil:
 		return p.placeTombstone(lines, l)
+	case p.partitioner == "" && p.rules.failure != nil: // the topic may be compacted
+		return lines, placementError{p.rules.failure}
 	case p.partitioner == "" && !p.rules.isKnown:
 		l.partition = keyhash.Murmur2.Partition(l.key, p.partitions)
 	case p.partitioner == "" && p.index == nil:

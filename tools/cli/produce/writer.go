@@ -47,6 +47,8 @@ type Outcome struct {
 	Written int
 	// Failed has the numbers of the lines that were not written, and Unanswered of those that may have been written.
 	Failed, Unanswered []int
+	// FirstFailure says why the first bad or refused line was not written.
+	FirstFailure error
 	// Stopped is the reason why the writer has given up or has not read the whole input, or nil.
 	Stopped error
 	// Next is the first line that was not tried. It is 0 if all were.
@@ -86,6 +88,9 @@ func (w *Writer) Run(ctx context.Context, cl *kgo.Client, input Input) Outcome {
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(w.SignalGrace, func() { stopSending(context.Cause(ctx)) }) })()
 	if w.Acks == "0" || w.dryRun { // no broker will say that it has refused a batch
 		w.loadRules(ctx)
+	}
+	if w.dryRun && w.rules.failure != nil {
+		return Outcome{Stopped: w.rules.failure}
 	}
 	input.limit = sync.OnceValue(func() Limit { return w.lineLimit(reading, input.isJSON) })
 	w.used = make(chan []line, 2*readAhead)
@@ -290,7 +295,7 @@ func (w *Writer) loadRules(ctx context.Context) {
 }
 
 func (w *Writer) fail(l *line, err error) {
-	w.outcome.Failed = append(w.outcome.Failed, l.number)
+	w.outcome.Failed, w.outcome.FirstFailure = append(w.outcome.Failed, l.number), cmp.Or(w.outcome.FirstFailure, err)
 	w.Report(l.number, err)
 }
 
