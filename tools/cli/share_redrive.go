@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -77,10 +79,24 @@ id GROUP.gregor-redrive.`,
 	f.StringVar(&key, "key", "", "only records with this `key`; in a JSON key, an escape such as \\u00fc equals its character")
 	f.StringVar(&since, "since", "", "only letters written from this `time` on: 2026-01-31T12:00:00Z, or a duration like 15m before now")
 	f.StringVar(&until, "until", "", "only letters written before this `time`")
+	f.Func("letter", "only the letter at this `partition:offset` of the dead-letter topic, whatever its cause", func(text string) (err error) {
+		r.Filter.Letter, err = parseLetterPosition(text)
+		return err
+	})
 	f.Int64VarP(&r.Count, "count", "n", 0, "send at most this `number` of letters")
 	f.BoolVar(&r.SkipUnsendable, "skip-unsendable", false, "exit with 0 although letters are unsendable")
 	f.StringVar(&r.LetterTopic, "dead-letter-topic", "", "`topic` with the letters (default: that of the group)")
 	return command.Acts(cmd)
+}
+
+func parseLetterPosition(text string) (*share.LetterPosition, error) {
+	first, second, _ := strings.Cut(text, ":")
+	partition, badPartition := strconv.ParseUint(first, 10, 31)
+	offset, badOffset := strconv.ParseUint(second, 10, 63)
+	if badPartition != nil || badOffset != nil {
+		return nil, errors.New("write a partition and an offset, like 0:17")
+	}
+	return &share.LetterPosition{Partition: int32(partition), Offset: int64(offset)}, nil
 }
 
 func timeFlag(name, text string, to *time.Time) error {

@@ -17,6 +17,15 @@ import (
 // letterHeaders is the prefix of the headers that say where a dead letter is from (KIP-1191).
 const letterHeaders = "__dlq.errors."
 
+// LetterGroupHeader names the queue of a dead letter.
+const LetterGroupHeader = letterHeaders + "group"
+
+// LetterPosition is the place of a letter in its dead-letter topic.
+type LetterPosition struct {
+	Partition int32
+	Offset    int64
+}
+
 // letter is a record of a dead-letter topic.
 type letter struct {
 	stored *kgo.Record
@@ -30,7 +39,7 @@ func parseLetter(r *kgo.Record, group string) (l letter, ok bool) {
 	l = letter{stored: r, origin: topicPartition{partition: -1}, offset: -1}
 	for _, h := range r.Headers {
 		switch h.Key {
-		case letterHeaders + "group":
+		case LetterGroupHeader:
 			ok = string(h.Value) == group
 		case letterHeaders + "topic":
 			l.origin.topic = string(h.Value)
@@ -123,6 +132,7 @@ type letterFilter struct {
 	Since, Until time.Time
 	Key          *string
 	Causes       []jobformat.Cause
+	Letter       *LetterPosition
 }
 
 func (f *letterFilter) selectsOrigin(l *letter) bool {
@@ -130,6 +140,7 @@ func (f *letterFilter) selectsOrigin(l *letter) bool {
 	return (len(f.Topics) == 0 || slices.Contains(f.Topics, l.origin.topic)) &&
 		(len(f.Partitions) == 0 || slices.Contains(f.Partitions, l.origin.partition)) &&
 		(len(f.Causes) == 0 || slices.Contains(f.Causes, l.cause)) &&
+		(f.Letter == nil || *f.Letter == LetterPosition{l.stored.Partition, l.stored.Offset}) &&
 		!written.Before(f.Since) && (f.Until.IsZero() || written.Before(f.Until))
 }
 

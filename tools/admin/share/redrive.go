@@ -176,7 +176,7 @@ func (r *redrive) take(ctx context.Context, l *letter) error {
 		counts = &LetterCounts{}
 		r.counts[l.origin] = counts
 	}
-	switch byDefault := len(r.Filter.Causes) == 0; {
+	switch byDefault := len(r.Filter.Causes) == 0 && r.Filter.Letter == nil; {
 	case duplicate:
 		counts.Duplicates++
 		if !sentBefore {
