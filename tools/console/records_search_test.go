@@ -141,7 +141,7 @@ func testSearch(t *testing.T, c *gregortest.Cluster, cl *kgo.Client) {
 		{"items AND total > 1", "json", "", "1"}, {`x == "a AND b" AND id`, "json", "", "5"},
 		{"^(Alpha|beta)$", "regex", "key", "1 0"}, {"N.edle$", "regex", "", "4"},
 		{"$.id == 9007199254740993", "json", "", "0"}, {"id>9007199254740992", "json", "", "0"}, {"id >= 9007199254740992.0", "json", "", "1 0"},
-		{"id == 1", "json", "", "2"}, {`id == "1"`, "json", "", "5"}, {"id < -0.049", "json", "", "2"}, {"id < -5e-2", "json", "", ""}, {"id < 1e999999999999", "json", "", "2 1 0"},
+		{"id == 1", "json", "", "5 2"}, {`id == "1"`, "json", "", "5 2"}, {"id < -0.049", "json", "", "2"}, {"id < -5e-2", "json", "", ""}, {"id < 1e999999999999", "json", "", "5 2 1 0"},
 		{"total = 150", "json", "", "1"}, {"id != 9007199254740992", "json", "", "5 2 0"}, {"ok == true", "json", "", "2"}, {`$["a.b"] == null`, "json", "", "0"},
 		{`$.items[*].n == "b]\""`, "json", "", "0"}, {"items[0].n == a", "json", "", "0"}, {"items[1].n == 'a'", "json", "", ""}, {"items", "json", "", "1 0"},
 		{"name > 'Z'", "json", "", "1"}, {"$[0][0]", "json", "", ""}, {"$.*[1]", "json", "", "0"},
@@ -178,9 +178,12 @@ func testLiveTail(t *testing.T, c *gregortest.Cluster, cl *kgo.Client) {
 	}
 	all.resp.Body.Close()
 
-	writeRecords(t, cl, "tail", numberedRecords(300, 2)...)
-	e, p := b.listen(address + "?skipped=1000&after=" + paused.After).next()
-	if p.hasValues(counting(299, 250)...); !strings.Contains(e.Note, "about 1,250 records") {
+	writeRecords(t, cl, "tail", numberedRecords(3000, 2)...)
+	resumed := b.listen(address + "?skipped=1000&after=" + paused.After)
+	_, p = resumed.until(hasRows)
+	p.hasValues(counting(49, 0)...)
+	e, p := resumed.until(hasRows)
+	if p.hasValues(counting(2999, 2950)...); !strings.Contains(e.Note, "about 3,900 records") {
 		t.Errorf("the note is %q", e.Note)
 	}
 	if _, err := (&kmsg.DeleteTopicsRequest{TimeoutMillis: 60_000, Topics: []kmsg.DeleteTopicsRequestTopic{{Topic: kmsg.StringPtr("tail")}}}).RequestWith(t.Context(), cl); err != nil {

@@ -143,7 +143,7 @@ func testRecordPositions(t *testing.T, c *gregortest.Cluster, cl *kgo.Client) {
 	last.follow("Newer").hasValues(counting(69, 20)...).follow("Newer").hasValues(counting(119, 70)...).follow("Newer").hasValues("120")
 
 	b.records("/topics/plain/records?from=start").hasValues(counting(0, 49)...).follow("Newer").hasValues(counting(50, 99)...).follow("Older").hasValues(counting(0, 49)...)
-	b.records("/topics/plain/records?from=2020-01-01+00:01:55").hasValues(counting(115, 120)...).follow("Older").hasValues(counting(65, 114)...)
+	b.records("/topics/plain/records?from=2020-01-01+00:01:55").hasValues(counting(115, 120)...).lacks("Older")
 	b.records("/topics/plain/records?partition=1&from=38").hasValues("115", "118").has("--partition 1 --committed=false --from 38 --count 2").follow("39").has("Partition 1, offset 39", "118")
 	b.records("/topics/plain/records?from=1000").has("No records here").follow("Older").hasValues(counting(71, 120)...)
 
@@ -331,7 +331,7 @@ func testProduceRecord(t *testing.T, c *gregortest.Cluster, _ *kgo.Client) {
 	preview.confirm()
 	form.submit("null", "on", "partition", "10").has("deletes the earlier records").confirm()
 	form.submit("partition", "10").confirm()
-	form.submit("value", strings.Repeat("x", 1100_000)).finish().has("Failed", "max.message.bytes")
+	form.submit("value", strings.Repeat("x", 1100_000)).is(http.StatusBadRequest).has("max.message.bytes")
 
 	consumer := kafkaClient(t, c, "", kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"typed": {10: kgo.NewOffset().AtStart()}}))
 	ctx, cancel := context.WithTimeout(t.Context(), patience)

@@ -18,13 +18,17 @@ import (
 
 // The actions on a record write to the record's own partition, because clients differ in the partition that they choose for a key.
 
-func (p *pages) recordAction(title string, tombstone bool) web.Action {
-	form := func(r *web.Request) (web.View, error) {
+// recordForm returns the form of an action whose address says all.
+func recordForm(title string) func(*web.Request) (web.View, error) {
+	return func(r *web.Request) (web.View, error) {
 		if r.Site.HideRecords {
 			return web.View{}, errHidden
 		}
 		return web.View{Title: title, Parents: belowRecords(r.PathValue("topic"))}, nil
 	}
+}
+
+func (p *pages) recordAction(title string, tombstone bool) web.Action {
 	plan := func(r *web.Request) (plan web.Plan, _ error) {
 		err := p.withRecord(r, func(rd *reader, record *batch.Record) (err error) {
 			plan, err = planCopy(r, rd, *record, tombstone)
@@ -33,11 +37,17 @@ func (p *pages) recordAction(title string, tombstone bool) web.Action {
 		plan.Button = title
 		return plan, err
 	}
-	return web.Action{Form: form, Plan: plan, Needs: web.OnTopic(kmsg.ACLOperationWrite), HasRecord: true}
+	return web.Action{Form: recordForm(title), Plan: plan, Needs: mayProduce, HasRecord: true}
 }
 
 // planCopy returns the plan that writes a record again, or a tombstone for its key.
 func planCopy(r *web.Request, rd *reader, record batch.Record, tombstone bool) (web.Plan, error) {
+	if queueOf(&record) != "" {
+		return web.Plan{}, web.Invalid("This is a dead letter, and no worker reads its topic. Send it back to its queue instead.")
+	}
+	if err := checkWritable(r, rd.metadata); err != nil {
+		return web.Plan{}, err
+	}
 	size := int(rd.iterator.Size()) + 16*len(record.Headers) // an empty header is long in JSON
 	if tombstone {
 		record.Headers = slices.DeleteFunc(slices.Clone(record.Headers), func(h batch.Header) bool { return string(h.Key) != schemas.KeyHeader }) // readers of the key need it
@@ -59,8 +69,9 @@ func planCopy(r *web.Request, rd *reader, record batch.Record, tombstone bool) (
 	if tombstone {
 		preview = tombstonePreview(partition, key, keepsAllValues(r, topic))
 	}
+	command := web.Gregor("produce", topic).Flag("input", "json").Flag("partition", partition).Input(string(line), false)
 	return web.Plan{Preview: preview, Next: web.URL(recordsURL(topic), "partition", partition), Check: parts.IsSameTopic(topic, ids.UUID(id).String()),
-		Commands: []web.Command{web.Gregor("produce", topic).Flag("input", "json").Flag("partition", partition).Input(string(line), false)}}, nil
+		Commands: []web.Command{command}}, tryProduce(r, command)
 }
 
 // inputOf returns a line for gregor produce --input json.

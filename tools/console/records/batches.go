@@ -77,7 +77,7 @@ func (rd *reader) readBatch(ctx context.Context, c *cursor, v batch.View, s scan
 		rd.records++
 		rd.count(c, int64(it.Size()))
 		rd.decode(ctx, record)
-		matches := rd.isInPeriod(c, record) && rd.filter.Matches(ctx, &rd.readable)
+		matches := rd.isInPeriod(record) && rd.filter.Matches(ctx, &rd.readable)
 		if ctx.Err() != nil { // the filter may have stopped early
 			return ctx.Err()
 		}

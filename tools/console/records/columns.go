@@ -28,14 +28,15 @@ func parseColumns(list string) ([]filter.Path, error) {
 
 // field is what the path of a column selects in one record.
 type field struct {
+	limit  int    // for the bytes of start
 	count  int    // of the values; a path with * may select several
 	start  []byte // of their texts, with commas between them
 	isCut  bool
 	isNull bool // the last value
 }
 
-// readFields returns a field for each column. It reuses the memory of `fields`. A value that is not JSON has no fields.
-func readFields(fields []field, columns []filter.Path, value []byte) []field {
+// readFields returns a field for each column, of at most `limit` bytes. It reuses the memory of `fields`. A value that is not JSON has no fields.
+func readFields(fields []field, columns []filter.Path, value []byte, limit int) []field {
 	if len(columns) == 0 {
 		return nil
 	}
@@ -43,7 +44,7 @@ func readFields(fields []field, columns []filter.Path, value []byte) []field {
 	isJSON := len(value) <= maxJSONBytes && json.Valid(value)
 	fields = slices.Grow(fields[:0], len(columns))[:len(columns)]
 	for i, path := range columns {
-		fields[i] = field{start: fields[i].start[:0]}
+		fields[i] = field{limit: limit, start: fields[i].start[:0]}
 		if isJSON {
 			path.Any(value, fields[i].add)
 		}
@@ -63,8 +64,8 @@ func (f *field) add(value []byte) bool {
 	} else {
 		value = rawjson.AppendReadable(nil, value)
 	}
-	kept := prefix(value, max(fieldBytes-len(f.start), 0))
-	f.start, f.isCut = append(f.start, kept...), len(kept) < len(value) || len(f.start) > fieldBytes
+	kept := prefix(value, max(f.limit-len(f.start), 0))
+	f.start, f.isCut = append(f.start, kept...), len(kept) < len(value) || len(f.start) > f.limit
 	return f.isCut
 }
 

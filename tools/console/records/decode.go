@@ -1,6 +1,7 @@
 package records
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,6 +28,8 @@ type decoding struct {
 	readable   batch.Record    // the present record with the decoded parts
 	// unavailable is the last failure of the registry. A search may then have missed records.
 	unavailable error
+	// undecodable is the last reason why a record with a schema id was not decoded.
+	undecodable error
 }
 
 func (p *pages) newDecoder(r *web.Request, timeout time.Duration) *schema.Decoder {
@@ -58,7 +61,16 @@ func (rd *reader) decodePart(ctx context.Context, r *batch.Record, part schema.P
 	if schema.IsOutage(d.Err) && !errors.Is(d.Err, schema.ErrNoRegistry) {
 		rd.unavailable = d.Err
 	}
+	rd.undecodable = cmp.Or(d.Err, rd.undecodable)
 	return d
+}
+
+// asStored returns an error if the registry has failed, or if a search has met a record that it could not decode.
+func (rd *reader) asStored() error {
+	if rd.unavailable == nil && (rd.undecodable == nil || rd.filter == nil) {
+		return nil
+	}
+	return fmt.Errorf("some records are shown and searched as stored: %w", cmp.Or(rd.unavailable, rd.undecodable))
 }
 
 // exported leaves out the lack of a registry, which is no fault of a record.

@@ -2,9 +2,11 @@ package records
 
 import (
 	"bufio"
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/base64"
+	"encoding/json"
 	"fmt"
 	"mime"
 	"net/http"
@@ -80,7 +82,7 @@ func (p *pages) export(w http.ResponseWriter, r *web.Request) error {
 	switch r.Param("format") {
 	case "", "jsonl":
 	case "csv":
-		extension, contentType, heading, appendLine = "csv", "text/csv; charset=utf-8", csvHeading, appendCSV
+		extension, contentType, heading, appendLine = "csv", "text/csv; charset=utf-8", v.csvHeading(), v.appendCSV
 	default:
 		return web.Invalid("format: write jsonl or csv.")
 	}
@@ -148,9 +150,17 @@ func attach(w http.ResponseWriter, contentType, name string) {
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 }
 
-const csvHeading = "partition,offset,time,key,key_encoding,value,value_encoding,headers,transaction\r\n"
+// csvHeading has the chosen columns last, so that the others have fixed places.
+func (v view) csvHeading() string {
+	heading := "partition,offset,time,key,key_encoding,value,value_encoding,headers,transaction"
+	for _, path := range v.columns {
+		cell, _ := csvCell([]byte(path.Text))
+		heading += "," + quoteCSV(cell)
+	}
+	return heading + "\r\n"
+}
 
-func appendCSV(line []byte, r *record.Record) []byte {
+func (v view) appendCSV(line []byte, r *record.Record) []byte {
 	var when string
 	if r.Timestamp >= 0 {
 		when = time.UnixMilli(r.Timestamp).UTC().Format("2006-01-02T15:04:05.000Z")
@@ -161,7 +171,23 @@ func appendCSV(line []byte, r *record.Record) []byte {
 	if len(r.Headers) > 0 {
 		headers = record.AppendHeaders(nil, r.Headers)
 	}
-	return fmt.Appendf(line, "%d,%d,%s,%s,%s,%s,%s,%s,%s\r\n", r.Partition, r.Offset, when, quoteCSV(key), keyEncoding, quoteCSV(value), valueEncoding, quoteCSV(string(headers)), r.Transaction)
+	line = fmt.Appendf(line, "%d,%d,%s,%s,%s,%s,%s,%s,%s", r.Partition, r.Offset, when, quoteCSV(key), keyEncoding, quoteCSV(value), valueEncoding, quoteCSV(string(headers)), r.Transaction)
+	for _, f := range readFields(nil, v.columns, r.Readable(schema.Value), maxExportedBytes) {
+		line = append(append(line, ','), quoteCSV(csvField(f))...)
+	}
+	return append(line, "\r\n"...)
+}
+
+// csvField returns the cell of a chosen column. A negative number needs no apostrophe, and null is empty.
+func csvField(f field) string {
+	switch {
+	case f.count == 1 && f.isNull:
+		return ""
+	case bytes.HasPrefix(f.start, []byte("-")) && json.Valid(f.start):
+		return string(f.start)
+	}
+	cell, _ := csvCell(f.start)
+	return cell
 }
 
 // csvCell returns a key or value in a form that no spreadsheet evaluates, and the name of this form.

@@ -17,6 +17,9 @@ import (
 func (p *pages) list(r *web.Request) (web.View, error) {
 	v, err := parseView(r)
 	page := web.View{Title: v.topic, Parents: []web.Link{web.Topics}}
+	if err == nil && isLive(r) && !v.until.IsZero() {
+		err = web.Invalid("Until: a live tail has no end. Clear this field.")
+	}
 	if err != nil {
 		page.Status, page.Body = http.StatusBadRequest, listPage(r, web.Problem(r, err))
 		return page, nil
@@ -27,7 +30,7 @@ func (p *pages) list(r *web.Request) (web.View, error) {
 	case isLive(r):
 		page.Body = listPage(r, tailFrame(r, v))
 	case v.filter != nil:
-		page.Body = listPage(r, searchFrame(r))
+		page.Body = listPage(r, searchFrame(r, v))
 	default:
 		s := newSelection(rd)
 		s.limits.time = min(s.limits.time, pageLimits.time)
@@ -39,10 +42,10 @@ func (p *pages) list(r *web.Request) (web.View, error) {
 
 func isLive(r *web.Request) bool { return r.Param("live") != "" }
 
-// link returns a path with the parameters of the request, changed as in web.Request.With.
-func link(r *web.Request, path string, pairs ...string) string {
-	var kept []string
-	for _, name := range []string{"topic", "event", "q", "by", "in", "columns", "from", "until", "partition", "committed", "max-bytes", "max-time"} {
+// link returns a path with the period of the view and the other parameters of the request, changed as in web.Request.With.
+func (v view) link(r *web.Request, path string, pairs ...string) string {
+	kept := []string{"from", v.fromText(), "until", v.untilText()}
+	for _, name := range []string{"topic", "event", "q", "by", "in", "columns", "partition", "committed", "max-bytes", "max-time"} {
 		kept = append(kept, name, r.Param(name))
 	}
 	return web.URL(path, append(kept, pairs...)...)
@@ -61,12 +64,12 @@ type result struct {
 func newResult(r *web.Request, s *selection, path string) result {
 	low, high := s.cuts()
 	res := result{selection: s, shown: s.ordered(), problems: web.Explained(r, "consume", s.problems()), low: low.String(), high: high.String()}
-	older, newer := link(r, path, "before", res.low), link(r, path, "after", res.high)
+	older, newer := s.link(r, path, "before", res.low), s.link(r, path, "after", res.high)
 	if res.onward = newer; s.backward {
 		res.onward = older
 	}
 	for i, c := range s.cursors {
-		if s.shares[i].placed && c.err == nil && low[i] > c.start {
+		if s.shares[i].placed && c.err == nil && low[i] > s.lowest(c) {
 			res.older = older
 		}
 		if s.shares[i].placed && c.err == nil && high[i] < c.end {
@@ -126,9 +129,14 @@ func (res result) hasDecoded() bool {
 // exportURL returns the address of the rows of the page, or of all records of the view.
 func (res result) exportURL(r *web.Request, format string, all bool) string {
 	if all {
-		return link(r, recordsURL(res.topic)+"/export", "format", format)
+		return res.link(r, recordsURL(res.topic)+"/export", "format", format)
 	}
-	return link(r, recordsURL(res.topic)+"/export", "format", format, "after", res.low, "before", res.high)
+	return res.link(r, recordsURL(res.topic)+"/export", "format", format, "after", res.low, "before", res.high)
+}
+
+// importURL returns the address of the only export that gregor produce imports completely.
+func (res result) importURL(r *web.Request) string {
+	return res.link(r, recordsURL(res.topic)+"/export", "format", "jsonl", "raw", "on", "committed", "on")
 }
 
 // consumeCommand returns gregor consume for the partitions of a view.
@@ -142,7 +150,7 @@ func (v view) consumeCommand() web.Command {
 
 // withSearch adds the search of a request to gregor consume.
 func withSearch(r *web.Request, consume web.Command) web.Command {
-	if r.Param("q") == "" {
+	if r.Param("q") == "" || r.Field("q") == "" && r.Param("by") == "" {
 		return consume
 	}
 	return consume.Flag("filter", r.Param("q")).Flag("filter-as", r.Param("by")).Flag("filter-in", r.Param("in"))
@@ -156,7 +164,7 @@ func (res result) command(r *web.Request) (_ web.Command, note string) {
 		if !res.until.IsZero() {
 			note = "It ends each partition before its first record from Until on, so it leaves out late records."
 		}
-		return withSearch(r, c).Flag("from", r.Field("from")).Flag("until", r.Field("until")), note
+		return withSearch(r, c).Flag("from", res.fromText()).Flag("until", res.untilText()), note
 	case len(res.cursors) == 1 && len(res.rows) > 0 && (paged || !res.newestFirst()):
 		first := min(res.rows[0].offset, res.rows[len(res.rows)-1].offset)
 		return c.Flag("from", admin.OffsetText(first)).Flag("count", web.ID(len(res.rows))), ""
@@ -167,7 +175,7 @@ func (res result) command(r *web.Request) (_ web.Command, note string) {
 		}
 		return c.Flag("from", time.UnixMilli(max(oldest, 0)).UTC().Format(time.RFC3339Nano)), "It prints the newer records too."
 	case !res.newestFirst():
-		return c.Flag("from", r.Field("from")), "It prints the newer records too."
+		return c.Flag("from", res.fromText()), "It prints the newer records too."
 	case len(res.cursors) > 1:
 		note = fmt.Sprintf("It prints the last %d records of each partition.", pageRows)
 	}

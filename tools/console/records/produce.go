@@ -31,16 +31,25 @@ type newHeader struct {
 func produceForm(r *web.Request) (web.View, error) {
 	topic := r.PathValue("topic")
 	t, err := findTopic(r, "produce", topic, allPartitions)
+	if err == nil {
+		err = checkWritable(r, t)
+	}
+	if err != nil {
+		return web.View{}, err
+	}
 	parents := []web.Link{web.Topics, {Text: topic, URL: web.TopicURL(topic)}}
 	if !r.Site.HideRecords {
 		parents = append(parents, web.Link{Text: "Records", URL: recordsURL(topic)})
 	}
-	return web.View{Title: "Produce a record", Parents: parents, Body: produceFields(r, len(t.Partitions), findSubjects(r, topic))}, err
+	return web.View{Title: "Produce a record", Parents: parents, Body: produceFields(r, len(t.Partitions), suggestSubjects(r, topic))}, nil
 }
 
 func planProduce(r *web.Request) (web.Plan, error) {
 	topic := r.PathValue("topic")
 	record, err := parseRecord(r)
+	if err == nil {
+		err = record.checkPlainText(r, topic)
+	}
 	if err != nil {
 		return web.Plan{}, err
 	}
@@ -70,11 +79,22 @@ func planProduce(r *web.Request) (web.Plan, error) {
 	encoder.SetEscapeHTML(false)
 	_ = encoder.Encode(input) // every record can be encoded
 	command = command.Input(strings.TrimSpace(line.String()), false)
+	if err := tryProduce(r, command); err != nil {
+		return web.Plan{}, err
+	}
 	plan := web.Plan{Preview: producePreview(topic, partition, record), Commands: []web.Command{command}, Button: "Produce record", Next: recordsURL(topic)}
 	if r.Site.HideRecords {
 		plan.Next = web.TopicURL(topic)
 	}
 	return plan, nil
+}
+
+// tryProduce returns the reason why gregor produce would not write a record.
+func tryProduce(r *web.Request, produce web.Command) error {
+	if _, err := web.Ask[struct{}](r, produce.Switch("dry-run", true)); err != nil {
+		return web.Invalid("%v", err)
+	}
+	return nil
 }
 
 func parseRecord(r *web.Request) (record newRecord, _ error) {

@@ -4,6 +4,8 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
+	"net/http"
 	"strings"
 	"time"
 
@@ -11,30 +13,71 @@ import (
 	"github.com/gregorbroker/gregor/tools/console/web"
 )
 
-// suggestionTimeout limits the search for a topic's subjects, without which the form works too.
-const suggestionTimeout = 2 * time.Second
+// registryTimeout limits each question to the registry, because a console prepares one preview of a record at a time.
+const registryTimeout = 5 * time.Second
+
+// plainField is the box with which the user allows text in a topic that has subjects, or may have some.
+var plainField = web.Field{Name: "plain", Label: "Write text without a schema", Help: "Consumers that expect a schema cannot read it."}
 
 // topicSubjects has the subjects that are named after a topic; one that does not exist is "".
-type topicSubjects struct{ key, value string }
+type topicSubjects struct {
+	key, value string
+	err        error // why they are not known
+}
+
+// suggestSubjects returns nil if the form needs no fields for schemas.
+func suggestSubjects(r *web.Request, topic string) *topicSubjects {
+	if r.PostForm.Has("schema") { // the fields show the input
+		return new(topicSubjects)
+	}
+	return findSubjects(r, topic)
+}
 
 // findSubjects returns nil if there is no registry.
 func findSubjects(r *web.Request, topic string) *topicSubjects {
-	if r.PostForm.Has("schema") { // the fields show the input
-		return new(topicSubjects)
-	} else if len(r.PostForm) > 0 {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(r.Context(), suggestionTimeout)
+	ctx, cancel := context.WithTimeout(r.Context(), registryTimeout)
 	defer cancel()
 	registry, err := r.OpenRegistry(ctx)
 	if errors.Is(err, schema.ErrNoRegistry) {
-		return nil
-	} else if err != nil {
-		return new(topicSubjects)
+		if err = r.Health().Incomplete(); err == nil { // a broker that is down may serve it
+			return nil
+		}
 	}
-	key, _ := registry.Version(ctx, topic+"-key", schema.Latest)
-	value, _ := registry.Version(ctx, topic+"-value", schema.Latest)
-	return &topicSubjects{key.Subject, value.Subject}
+	existing := func(subject string) string {
+		if err == nil {
+			_, err = registry.Version(ctx, subject, schema.Latest)
+		}
+		if err == nil {
+			return subject
+		} else if schema.Status(err) == http.StatusNotFound {
+			err = nil
+		}
+		return ""
+	}
+	found := topicSubjects{key: existing(topic + "-key"), value: existing(topic + "-value")}
+	if err != nil {
+		found.err = fmt.Errorf("it is not known whether the records of %s need a schema: %w", topic, err)
+	}
+	return &found
+}
+
+// checkPlainText returns an error if a key or value without a subject may need one.
+func (n *newRecord) checkPlainText(r *web.Request, topic string) error {
+	isPlainKey, isPlainValue := n.Key != nil && r.Field("key-schema") == "", n.Value != nil && r.Field("schema") == ""
+	if !isPlainKey && !isPlainValue || r.Field(plainField.Name) != "" {
+		return nil
+	}
+	switch found := findSubjects(r, topic); {
+	case found == nil:
+		return nil
+	case found.err != nil:
+		return found.err
+	case isPlainKey && found.key != "":
+		return web.Invalid("The keys of this topic have the subject %s. Name it, or choose %q.", found.key, plainField.Label)
+	case isPlainValue && found.value != "":
+		return web.Invalid("The values of this topic have the subject %s. Name it, or choose %q.", found.value, plainField.Label)
+	}
+	return nil
 }
 
 // encodable returns a key or value for an inputLine. If the field with the name of the flag has a subject, it checks
@@ -49,11 +92,13 @@ func (n *newRecord) encodable(r *web.Request, command *web.Command, flag string,
 	case strings.TrimSpace(*text) == "null": // the command would write a tombstone
 		return nil, web.Invalid("For null, clear the key, or use the box \"Null value\".")
 	}
-	registry, err := r.OpenRegistry(r.Context())
+	ctx, cancel := context.WithTimeout(r.Context(), registryTimeout)
+	defer cancel()
+	registry, err := r.OpenRegistry(ctx)
 	if err != nil {
 		return nil, err
 	}
-	encoder, err := registry.Encoder(r.Context(), subject, schema.Latest)
+	encoder, err := registry.Encoder(ctx, subject, schema.Latest)
 	if err != nil {
 		return nil, err
 	}

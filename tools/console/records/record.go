@@ -20,7 +20,8 @@ type details struct {
 	view
 	offset, timestamp int64
 	transaction       string
-	internal          bool // only brokers write to the topic
+	writable          bool   // see checkWritable
+	queue             string // of a dead letter
 	key               content
 	valueSize         int // -1 for null
 	value             formatted
@@ -74,7 +75,7 @@ func (p *pages) record(r *web.Request) (page web.View, _ error) {
 		if as == asText || as == asHex {
 			shown = record.Value
 		}
-		d := details{view: rd.view, transaction: rd.transaction, internal: rd.metadata.IsInternal,
+		d := details{view: rd.view, transaction: rd.transaction, writable: checkWritable(r, rd.metadata) == nil, queue: queueOf(record),
 			offset: int64(record.Offset), timestamp: record.Timestamp, key: contentOf(rd.readable.Key, shownPartBytes),
 			valueSize: contentOf(record.Value, 0).size, value: format(shown, as), moreHeaders: len(record.Headers) - shownHeaders}
 		d.key.origin, d.valueOrigin = originOf(rd.key), originOf(rd.value)

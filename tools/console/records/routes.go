@@ -53,9 +53,11 @@ func Add(s *web.Site) {
 	route("/records/tail", &p.long, p.tail)
 	route("/records/export", &p.long, p.export)
 	s.Stream("GET /audit", p.short.guard(page(p.audit)))
-	s.Action("/topics/{topic}/produce", web.Action{Form: produceForm, Plan: planProduce, Needs: web.OnTopic(kmsg.ACLOperationWrite), HasRecord: true})
+	s.Action("/topics/{topic}/produce", web.Action{Form: produceForm, Plan: planProduce, Needs: mayProduce, HasRecord: true})
 	s.Action("/topics/{topic}/records/{partition}/{offset}/again", p.recordAction("Send again", false))
 	s.Action("/topics/{topic}/records/{partition}/{offset}/delete-key", p.recordAction("Delete this key", true))
+	s.Action("/topics/{topic}/records/{partition}/{offset}/redrive",
+		web.Action{Form: recordForm("Send a dead letter back"), Plan: p.planRedrive, Needs: web.OnGroup(kmsg.ACLOperationRead)})
 }
 
 // handler returns an error only if it has written nothing.

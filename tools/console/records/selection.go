@@ -38,7 +38,7 @@ func (r *row) set(c *cursor, record *batch.Record, s *selection, rank int64) {
 	r.cursor, r.offset, r.timestamp, r.headers = c, int64(record.Offset), record.Timestamp, len(record.Headers)
 	r.key.copy(s.readable.Key, rowBytes)
 	r.value.copy(s.readable.Value, s.valueBytes)
-	r.fields = readFields(r.fields, s.columns, s.readable.Value)
+	r.fields = readFields(r.fields, s.columns, s.readable.Value, fieldBytes)
 	r.key.origin, r.value.origin = originOf(s.key), originOf(s.value)
 }
 

@@ -34,7 +34,7 @@ type view struct {
 	partition     int32
 	committed     bool
 	from          admin.Position // the zero value is the end
-	until         time.Time      // zero if not given
+	until         time.Time      // the period ends before it; zero if not given
 	before, after cut            // nil if not given
 	filter        *filter.Filter // nil selects all records
 	columns       []filter.Path  // fields of the values that the table shows
@@ -59,12 +59,40 @@ func parseView(r *web.Request) (v view, err error) {
 	}
 	if text := r.Field("until"); text != "" {
 		var ok bool
-		if v.until, ok = admin.ParseTime(text); !ok || v.until.Before(v.from.Time) {
-			return v, web.Invalid("Until: write a time like 2026-01-31 12:00 (UTC), or a duration like 15m or 2d. It must not be before From.")
+		if v.until, ok = parseUntil(text); !ok || !v.until.After(v.from.Time) {
+			return v, web.Invalid("Until: write a date like 2026-01-31, a time like 2026-01-31 12:00 (UTC), or a duration like 15m or 2d. It must be after From.")
 		}
 		v.filter = cmp.Or(v.filter, new(filter.Filter)) // a late record can be anywhere, so this is a search
 	}
 	return v, v.parsePaging(r, searchLimits)
+}
+
+// parseUntil includes the whole day of a date.
+func parseUntil(text string) (time.Time, bool) {
+	if next, isDate := admin.DayAfter(text); isDate {
+		return next, true
+	}
+	return admin.ParseTime(text)
+}
+
+// fromText and untilText return the fields as absolute times. A duration would mean a later time on each further page.
+func (v view) fromText() string {
+	switch {
+	case v.from.Earliest:
+		return "start"
+	case v.from.Offset != nil:
+		return admin.OffsetText(*v.from.Offset)
+	}
+	return timeText(v.from.Time)
+}
+
+func (v view) untilText() string { return timeText(v.until) }
+
+func timeText(t time.Time) string {
+	if t.IsZero() {
+		return ""
+	}
+	return t.UTC().Format(time.RFC3339Nano)
 }
 
 func parsePartition(text string) (int32, error) {
@@ -97,10 +125,19 @@ func (v *view) parsePaging(r *web.Request, defaults limits) (err error) {
 	return nil
 }
 
-// isInPeriod compares a record with the times from and until. The pages before that of from have all records.
-func (v *view) isInPeriod(c *cursor, record *batch.Record) bool {
-	isEarly := !v.from.Time.IsZero() && c.atTime >= 0 && int64(record.Offset) >= c.atTime && record.Timestamp < v.from.Time.UnixMilli()
-	return !isEarly && (v.until.IsZero() || record.Timestamp <= v.until.UnixMilli())
+// isInPeriod compares a record with the times from and until.
+func (v *view) isInPeriod(record *batch.Record) bool {
+	isEarly := !v.from.Time.IsZero() && record.Timestamp < v.from.Time.UnixMilli()
+	return !isEarly && (v.until.IsZero() || record.Timestamp < v.until.UnixMilli())
+}
+
+// lowest returns the first offset that any page of the view has. Without a search, an offset in from is only the place
+// of the first page.
+func (v view) lowest(c *cursor) int64 {
+	if v.newestFirst() || v.filter == nil && v.from.Time.IsZero() {
+		return c.start
+	}
+	return v.resolve(c, unplaced)
 }
 
 // newestFirst reports the order of the rows. It is the same on all pages of a view.
@@ -113,7 +150,7 @@ func (v view) backward() bool { return v.before != nil || v.after == nil && v.ne
 
 // bounds returns the offsets [low, high) of a listed partition that the view includes.
 func (v view) bounds(c *cursor) (low, high int64) {
-	low, high = c.start, c.end
+	low, high = v.lowest(c), c.end
 	if v.before != nil {
 		high = v.resolve(c, v.before.at(c.index))
 	}

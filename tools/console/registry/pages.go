@@ -85,8 +85,10 @@ func subject(r *web.Request, registry *schema.Registry) (web.View, error) {
 		older, err = registry.Version(ctx, name, against)
 		h.against, h.changes = older.Version, difference(readable(older), readable(h.Version))
 	}
-	compatibility, _ := registry.Compatibility(ctx, name) // the page is useful also without it
-	h.level = compatibility.Level
+	compatibility, unknown := registry.Compatibility(ctx, name)
+	if h.level = compatibility.Level; unknown != nil { // the page is useful also without it
+		h.level = "Not known: " + unknown.Error()
+	}
 	return web.View{Title: name, Parents: []web.Link{web.Schemas}, Body: subjectPage(r, h)}, err
 }
 

@@ -2,7 +2,8 @@
 
 /** @typedef {{html: string, after?: string, skipped?: string, note?: string, done?: boolean}} ServerEvent */
 
-const maxTailRows = 200;
+// The table has room for all records that the server sends to catch up after a pause.
+const maxTailRows = 2000;
 
 /** @param {string} html */
 const parse = (html) => new DOMParser().parseFromString(html, "text/html").body;
@@ -95,12 +96,6 @@ document.addEventListener("click", async (event) => {
   } else if (row instanceof HTMLTableRowElement && !link && (event.target.matches("button") || getSelection()?.isCollapsed)) {
     toggle(row);
   }
-});
-
-// A query that begins like a JSON path is rarely meant as text.
-document.querySelector(".record-form #field-q")?.addEventListener("input", ({ target }) => {
-  const by = /** @type {HTMLSelectElement} */ (byId("field-by"));
-  if (target instanceof HTMLInputElement && by.value === "" && /^\$[.[]/.test(target.value)) by.value = "json";
 });
 
 // Empty fields would only make the address longer.
