@@ -47,6 +47,13 @@ export async function startShop() {
   return { url, brokers, gregor, stop };
 }
 
+// startEmpty starts one node without topics.
+export async function startEmpty() {
+  const { found, stop } = await start(["--listen", "127.0.0.1:0"], /Kafka clients connect to (\S+)\n/, consoleAddress);
+  const [brokers, url] = found;
+  return { url, stop, gregor: (args, input = "") => execFileSync(program, [...args, "-b", brokers], { input, encoding: "utf8", stdio: "pipe" }) };
+}
+
 // startCommand runs `gregor console`, whose address has a token.
 export async function startCommand(brokers) {
   const { found, stop } = await start(["console", "--listen", "127.0.0.1:0", "-b", brokers], /The console is at (\S+)\n/);
