@@ -19,7 +19,7 @@ import (
 
 func TestConsoleWritesToNoOwnOrClosedTopic(t *testing.T) {
 	t.Parallel()
-	owned := map[string]string{"_schemas": "schemas of the registry", "__gregor_mirror_access": "a mirror has copied", "dlq.redriven": "sent back", "trail": "audit log", "copy": "mirror"}
+	owned := map[string]string{"_schemas": "schemas of the registry", "__gregor_mirror_access": "state of a mirror", "dlq.redriven": "sent back", "trail": "audit log", "copy": "mirror"}
 	o := gregortest.ClusterOptions{Properties: map[string]string{"gregor.audit.log.file": filepath.Join(t.TempDir(), "audit.log"), "gregor.audit.log.topic": "trail"}}
 	for name := range owned {
 		if name != "trail" {

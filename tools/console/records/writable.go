@@ -13,7 +13,6 @@ import (
 	"github.com/gregorbroker/gregor/tools/admin/config"
 	queues "github.com/gregorbroker/gregor/tools/admin/share"
 	"github.com/gregorbroker/gregor/tools/console/web"
-	"github.com/gregorbroker/gregor/tools/transfer"
 )
 
 // ownContent says what gregor or Kafka stores in the topic with this name. It is "" for the topics of applications.
@@ -21,8 +20,8 @@ func ownContent(topic string) string {
 	switch {
 	case topic == ids.SchemasTopic:
 		return "the schemas of the registry"
-	case topic == transfer.AccessHistoryTopic:
-		return "the users and ACLs that a mirror has copied"
+	case strings.HasPrefix(topic, "__gregor_"):
+		return "the state of a mirror or of another tool of gregor"
 	case strings.HasSuffix(topic, queues.NotesSuffix):
 		return "the list of the dead letters that were sent back"
 	}
