@@ -12,6 +12,7 @@ import (
 
 	"github.com/gregorbroker/gregor/tools/admin"
 	"github.com/gregorbroker/gregor/tools/admin/consequence"
+	"github.com/gregorbroker/gregor/tools/admin/preview"
 	"github.com/gregorbroker/gregor/tools/admin/topic"
 	"github.com/gregorbroker/gregor/tools/cli/command"
 	"github.com/gregorbroker/gregor/tools/human"
@@ -41,8 +42,12 @@ It refuses internal and protected topics, and those that are only compacted.`,
 			}
 			run := func(ctx context.Context, cl *kgo.Client, dryRun bool) ([]topic.Emptied, error) {
 				plan, err := topic.PlanEmpty(ctx, cl, args[0], before, keptSince)
-				if err != nil || dryRun {
-					return plan, err
+				if len(plan) == 0 {
+					return nil, err
+				}
+				if dryRun {
+					plan[0].Consequences = append(plan[0].Consequences, preview.ClosedCopy(ctx, cl, args[0])...)
+					return plan, nil
 				}
 				return topic.Empty(ctx, cl, plan)
 			}

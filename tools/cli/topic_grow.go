@@ -80,6 +80,9 @@ func (g *topicGrowth) run(ctx context.Context, cl *kgo.Client, dryRun bool) ([]T
 	}
 	return forEachTopic(ctx, cl, g.names, func(name string) (TopicResult, error) {
 		err := topic.Grow(ctx, cl, name, g.to, topic.How{ValidateOnly: dryRun})
+		if dryRun && err == nil {
+			consequences[name] = append(consequences[name], preview.ClosedCopy(ctx, cl, name)...)
+		}
 		return TopicResult{Topic: name, Result: fmt.Sprintf("%s %d partitions", has, g.to), Consequences: consequences[name]}, err
 	})
 }

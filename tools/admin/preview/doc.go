@@ -6,5 +6,6 @@
 //	records    counts the records that such a value deletes
 //	deletion   asks the controller whether a topic can be deleted, and for how long it is kept
 //	groups     adds the offsets and internal topics that the deletion of a group removes
+//	closed     names the mirror or the restore that a change disturbs
 //	growth     finds the queues and keys that further partitions disturb
 package preview

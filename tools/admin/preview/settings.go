@@ -22,7 +22,7 @@ func Edit(ctx context.Context, cl *kgo.Client, edit config.Edit) (consequence.Li
 		return nil, nil
 	}
 	compared := config.Compare(ctx, cl, []config.Edit{edit})
-	return append(replacements(compared[0]), deletions(ctx, cl, compared)[0]...), nil
+	return slices.Concat(replacements(compared[0]), ofClosing(compared[0]), deletions(ctx, cl, compared)[0]), nil
 }
 
 // Deletions returns, for each edit, the records that the brokers would delete or give up. It does not validate the edits.

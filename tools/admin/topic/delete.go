@@ -138,7 +138,7 @@ func findPurgeTargets(ctx context.Context, cl *kgo.Client, name string) (list []
 	}
 	all, err := askDeleted(ctx, cl, ids.TopicID{})
 	switch {
-	case errors.Is(err, errNoUndelete):
+	case errors.Is(err, ErrNoUndelete):
 		return list, nil
 	case errors.Is(err, kerr.ClusterAuthorizationFailed):
 		return list, err

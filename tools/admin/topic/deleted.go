@@ -26,8 +26,8 @@ type Deleted struct {
 	KeptUntil  time.Time `json:"keptUntil"`
 }
 
-// errNoUndelete says that no broker knows of deleted topics.
-var errNoUndelete = errors.New("the brokers are Apache Kafka, which keeps no deleted topics")
+// ErrNoUndelete says that no broker knows of deleted topics.
+var ErrNoUndelete = errors.New("the brokers are Apache Kafka, which keeps no deleted topics")
 
 // listTimeout limits the wait for a broker that only reads its metadata.
 const listTimeout = 3 * time.Second
@@ -75,7 +75,7 @@ func askBroker(ctx context.Context, b *kgo.Broker, id ids.TopicID) (*extensions.
 	}
 	report, answered, err := extensions.DescribeDeleted.Send(ctx, b.Request, id)
 	if !answered {
-		return nil, cmp.Or(err, errNoUndelete)
+		return nil, cmp.Or(err, ErrNoUndelete)
 	}
 	return &report, err
 }

@@ -12,7 +12,9 @@ const deletedPath, undeletePath = "/deleted-topics", "/deleted-topics/undelete"
 
 func deletedPage(r *web.Request) (web.View, error) {
 	list, err := topic.ListDeleted(r.Context(), r.Client)
-	if err != nil {
+	if errors.Is(err, topic.ErrNoUndelete) {
+		return web.View{}, web.NotFound("The brokers are Apache Kafka, which keeps no deleted topics.")
+	} else if err != nil {
 		return web.View{}, web.Explained(r, "topic list", err)
 	}
 	rows, paging := web.List(r, list, func(t topic.Deleted) string { return t.Topic }, nil)
