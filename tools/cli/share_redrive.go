@@ -22,7 +22,7 @@ const deadLetterCauseNames = "rejected, failed, too-old, skipped, bad-time or un
 
 func newShareRedriveCommand(o *Options) *cobra.Command {
 	var r share.RedriveOptions
-	var since, until, key string
+	var since, until, key, letter string
 	var causes []string
 	cmd := &cobra.Command{
 		Use: "redrive GROUP", Short: "Republish a queue's dead letters to their original partitions",
@@ -52,7 +52,11 @@ id GROUP.gregor-redrive.`,
 			return nil
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := errors.Join(timeFlag("since", since, &r.Filter.Since), timeFlag("until", until, &r.Filter.Until)); err != nil {
+			err := errors.Join(timeFlag("since", since, &r.Filter.Since), timeFlag("until", until, &r.Filter.Until))
+			if err == nil && cmd.Flags().Changed("letter") {
+				r.Filter.Letter, err = parseLetterPosition(letter)
+			}
+			if err != nil {
 				return human.AsUsage(err)
 			}
 			if cmd.Flags().Changed("count") && r.Count < 1 {
@@ -79,10 +83,7 @@ id GROUP.gregor-redrive.`,
 	f.StringVar(&key, "key", "", "only records with this `key`; in a JSON key, an escape such as \\u00fc equals its character")
 	f.StringVar(&since, "since", "", "only letters written from this `time` on: 2026-01-31T12:00:00Z, or a duration like 15m before now")
 	f.StringVar(&until, "until", "", "only letters written before this `time`")
-	f.Func("letter", "only the letter at this `partition:offset` of the dead-letter topic, whatever its cause", func(text string) (err error) {
-		r.Filter.Letter, err = parseLetterPosition(text)
-		return err
-	})
+	f.StringVar(&letter, "letter", "", "only the letter at this `partition:offset` of the dead-letter topic, whatever its cause")
 	f.Int64VarP(&r.Count, "count", "n", 0, "send at most this `number` of letters")
 	f.BoolVar(&r.SkipUnsendable, "skip-unsendable", false, "exit with 0 although letters are unsendable")
 	f.StringVar(&r.LetterTopic, "dead-letter-topic", "", "`topic` with the letters (default: that of the group)")
@@ -94,7 +95,7 @@ func parseLetterPosition(text string) (*share.LetterPosition, error) {
 	partition, badPartition := strconv.ParseUint(first, 10, 31)
 	offset, badOffset := strconv.ParseUint(second, 10, 63)
 	if badPartition != nil || badOffset != nil {
-		return nil, errors.New("write a partition and an offset, like 0:17")
+		return nil, fmt.Errorf("--letter %q: write a partition and an offset, like 0:17", text)
 	}
 	return &share.LetterPosition{Partition: int32(partition), Offset: int64(offset)}, nil
 }
