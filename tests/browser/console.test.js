@@ -101,7 +101,7 @@ job("create and delete a topic", async (page) => {
   await reloadUntil(page, "Delete topic");
   await link(page, "Delete topic");
   await inspect(page, "delete-topic");
-  await page.getByLabel("This cannot be undone").fill("returns");
+  await page.getByLabel("Type returns").fill("returns");
   await button(page, "Delete topic");
   await done(page);
 });
@@ -236,7 +236,7 @@ job("send a record again, and empty its topic", async (page) => {
   await done(page);
   await page.goto("/topics/inventory.changes");
   await link(page, "Empty topic");
-  await see(page, "This deletes 2 records");
+  await see(page, "loses 2 records");
   await page.getByLabel("This cannot be undone").fill("inventory.changes");
   await button(page, "Empty topic");
   await done(page);

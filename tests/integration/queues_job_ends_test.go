@@ -245,6 +245,7 @@ func TestQueueShowsAndCancelsScheduledJobsWithoutMembers(t *testing.T) {
 				c.share("skip workers jobs 0 3001 --execute", "error: ", "already finished")
 				c.share("jobs workers --limit 2", "0 3000 a scheduled", "0 3002 c scheduled", "and 1 more")
 				c.share("skip workers jobs 0 3002 --execute")
+				time.Sleep(time.Second) // the job is unfinished until its dead letter is written
 				c.share("describe workers -o json", `"scheduled":2`)
 				c.take("x", 3000, 3003)
 			})
