@@ -59,14 +59,14 @@ func TestGroupIsResetAndDeleted(t *testing.T) {
 		"g --offsets t:0", "g --offsets t:0=1,t:0=2", "g --offsets t:0=1 --to 1", "g t --offsets t:0=1"} {
 		p.run("group reset "+line).want(2, `^$`, ``)
 	}
-	p.run("group reset g t --to earliest").want(0, `t +0 +- +0 +5\n.*\ng: 2 partitions would be reset`, `^$`)
+	p.run("group reset g t --to earliest").want(0, `t +0 +- +0 +5\n.*\ng: 2 partitions would be reset`, `It skips no record`)
 	p.run("group reset g --to earliest --execute").want(1, `^$`, `no committed offsets`)
 	p.run("group reset g t --shift 1 --execute").want(1, `0 of 2 partitions reset`, `t-0: the group has no committed offset`)
 	p.run("group reset g t absent --to 150m --execute").want(1, `t +0 +- +3 +5\nt +1 +- +3 +5\ng: 2 of 3`, `(?s)^Cluster .*topic absent: UNKNOWN_TOPIC`)
 	p.run("group reset g t --partition 1,7 --shift -9 --execute").want(1, `t +1 +3 +0 +5\n`, `t-7: UNKNOWN_TOPIC_OR_PARTITION`)
 	p.run("group reset g --to 6 --execute").want(1, `0 of 2`, `t-1: the log ends at offset 5`)
 	p.run("group reset g --offsets t:0=1,t:1=6").want(1, `t +0 +3 +1 +5\n.*\ng: 1 of 2`, `t-1: the log ends at offset 5`)
-	p.run("group reset g --to 2999-01-01 -o json").want(0, `^\{"group":"g","executed":false,"partitions":\[\{"topic":"t","partition":0,"previous":3,"offset":5,"end":5\}.*\n$`, `^$`)
+	p.run("group reset g --to 2999-01-01 -o json").want(0, `^\{"group":"g","executed":false,"partitions":\[\{"topic":"t","partition":0,"previous":3,"offset":5,"end":5,"skipped":2,"repeated":0\}.*in the future.*\n$`, `^$`)
 	p.run("group list").want(0, `LAG\ng +classic +- +Empty +7\n$`, `^$`)
 
 	for request := range 3 { // for the start, the end and the time

@@ -113,7 +113,7 @@ func TestErrorsNameTheMissingACLs(t *testing.T) {
 	p.settles("group reset hidden t --to earliest --execute"+admin, 0, ``, ``)
 	for _, c := range []struct{ line, fix string }{
 		{"group delete hidden --execute", "delete --group GROUP"},
-		{"config set topic t retention.ms=86400000", "alter-configs --topic TOPIC"},
+		{"config set topic t retention.ms=86400000 --execute", "alter-configs --topic TOPIC"},
 		{"logdir list", "describe --cluster"},
 	} {
 		p.run(c.line+ann).want(1, `^$`, `_AUTHORIZATION_FAILED: the user needs .*'gregor acl allow User:NAME `+c.fix+`'\n$`)
