@@ -276,3 +276,6 @@ func (b *Broker) nowMs() int64 { return b.o.Now().UnixMilli() }
 func monotonicMs() int64 { return time.Since(bubble.Epoch).Milliseconds() }
 
 func ms(n int32) time.Duration { return time.Duration(n) * time.Millisecond }
+
+// QueuesByTopic returns the queues of each topic, as they were within the last minute.
+func (b *Broker) QueuesByTopic() coord.QueuesByTopic { return b.queueStarts.ByTopic() }

@@ -68,6 +68,7 @@ func (s *services) serveCalls(d *api.Calls) {
 	api.Serve(d, extensions.GetOwnUsage, s.getOwnUsage)
 	api.Serve(d, extensions.ListLagging, s.listLagging)
 	api.Serve(d, extensions.GetLagHistory, s.getLagHistory)
+	api.Serve(d, extensions.ListHiddenQueues, s.listHiddenQueues)
 	api.Serve(d, extensions.GetTopicRoles, s.getTopicRoles)
 }
 

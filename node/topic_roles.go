@@ -1,6 +1,9 @@
 package node
 
 import (
+	"cmp"
+	"strings"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/broker/api"
@@ -52,4 +55,35 @@ func (s *services) topicRoles(client *authz.Client, wanted []ids.TopicID) []exte
 		}
 	})
 	return roles
+}
+
+func (s *services) listHiddenQueues(in api.Incoming[[]ids.TopicID, []extensions.HiddenQueues]) {
+	client := new(api.ClientOf(in.Call))
+	go func() { in.Answer(s.hiddenQueues(client, in.Asked)) }()
+}
+
+// hiddenQueues lets the owner of a topic learn that a change would hurt the queue of another team, without its name.
+func (s *services) hiddenQueues(client *authz.Client, wanted []ids.TopicID) []extensions.HiddenQueues {
+	img, queues := s.broker.Image(), s.broker.QueuesByTopic()
+	out := []extensions.HiddenQueues{}
+	isAnswered := map[ids.TopicID]bool{}
+	for _, id := range wanted {
+		t := img.Topics.ByID(id)
+		if isAnswered[id] || t == nil || !mayDescribe(s.authorizer, client, kmsg.ACLResourceTypeTopic, t.Name) {
+			continue
+		}
+		isAnswered[id] = true
+		hasHidden, isOrdered := false, false
+		for group := range queues[id] {
+			if !mayDescribe(s.authorizer, client, kmsg.ACLResourceTypeGroup, group) {
+				order := img.Configs.Of(image.Resource{Type: image.GroupResource, Name: group})[prop.GregorShareOrder.Name()]
+				hasHidden = true
+				isOrdered = isOrdered || cmp.Or(strings.TrimSpace(order), "none") != "none"
+			}
+		}
+		if hasHidden {
+			out = append(out, extensions.HiddenQueues{ID: id, IsOrdered: isOrdered})
+		}
+	}
+	return out
 }

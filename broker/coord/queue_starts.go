@@ -4,6 +4,7 @@ import (
 	"context"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/gregorbroker/gregor/broker/replica/holds"
@@ -46,14 +47,35 @@ type QueueStarts struct {
 	Broker
 	states  *ShareStates
 	answers extensions.QueueStarts // the last one for each partition; only poll uses it
+	byTopic atomic.Pointer[QueuesByTopic]
 	ctx     context.Context
 	cancel  context.CancelFunc
+}
+
+// QueuesByTopic has the names of the queues that read each topic.
+type QueuesByTopic map[ids.TopicID]map[string]bool
+
+// ByTopic returns the queues of the last poll. The caller must not change the result.
+func (q *QueueStarts) ByTopic() QueuesByTopic { return *q.byTopic.Load() }
+
+func (q *QueueStarts) publishQueues() {
+	byTopic := QueuesByTopic{}
+	for _, starts := range q.answers {
+		for _, s := range starts {
+			if byTopic[s.TopicID] == nil {
+				byTopic[s.TopicID] = map[string]bool{}
+			}
+			byTopic[s.TopicID][s.Group] = true
+		}
+	}
+	q.byTopic.Store(&byTopic)
 }
 
 // NewQueueStarts returns a QueueStarts. The replicas keep all records until the first poll.
 func NewQueueStarts(b Broker, states *ShareStates) *QueueStarts {
 	q := &QueueStarts{Broker: b, states: states, answers: extensions.QueueStarts{}}
 	q.ctx, q.cancel = context.WithCancel(context.Background())
+	q.publishQueues()
 	b.Replicas.Held.SetTable(holds.Incomplete)
 	return q
 }
@@ -75,6 +97,7 @@ func (q *QueueStarts) run() {
 	for {
 		table, pause := q.poll(), max(interval, time.Second)
 		q.Replicas.Held.SetTable(table)
+		q.publishQueues()
 		if table == holds.Incomplete {
 			pause = min(pause, queueStartsRetry)
 		}

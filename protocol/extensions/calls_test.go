@@ -72,6 +72,7 @@ func TestCallsKeepTheirBytesAndAreNeverConfused(t *testing.T) {
 		sendTwice(t, GetStatus, StatusRequest{}, 1000207, `{}`, `{"status":{}}`),
 		sendTwice(t, GetUsage, UsageRequest{Periods: 2}, 1000208, `{"periods":2}`, `{"usage":{"periods":2}}`),
 		send(t, GetLastUses, []ids.TopicID{{15: 1}}, kmsg.DescribeCluster, 1000300, `[[0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,1]]`),
+		send(t, ListHiddenQueues, []ids.TopicID{{15: 1}}, kmsg.DescribeCluster, 1000333, `[[0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,1]]`),
 		send(t, GetTopicRoles, []ids.TopicID{{15: 1}}, kmsg.DescribeCluster, 1000301, `[[0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,1]]`),
 		send(t, ListLagging, None{}, kmsg.DescribeCluster, 1000022, `{}`),
 		send(t, GetOwnUsage, UsageRequest{Periods: 2}, kmsg.DescribeCluster, 1000310, `{"periods":2}`),

@@ -5,6 +5,9 @@ import "github.com/gregorbroker/gregor/protocol/ids"
 var (
 	askTopicRolesTag = Tag[[]ids.TopicID]{number: 1_000_301}
 	topicRolesTag    = Tag[[]TopicRole]{number: askTopicRolesTag.number}
+
+	askHiddenQueuesTag = Tag[[]ids.TopicID]{number: 1_000_333}
+	hiddenQueuesTag    = Tag[[]HiddenQueues]{number: askHiddenQueuesTag.number}
 )
 
 // The kinds of TopicRole.
@@ -21,4 +24,10 @@ type TopicRole struct {
 	Kind string      `json:"kind"`
 	// Group is the queue of RoleDeadLetters. It is empty if the client may not describe that group.
 	Group string `json:"group,omitempty"`
+}
+
+// HiddenQueues stands for all queues that read a topic, and that the client may not describe.
+type HiddenQueues struct {
+	ID        ids.TopicID `json:"id"`
+	IsOrdered bool        `json:"ordered,omitempty"` // at least one has an order
 }

@@ -50,7 +50,7 @@ func startPreviews(t *testing.T, o rig.Options, teamOperations ...string) *previ
 
 func (c *previewCluster) try(user, line string) (string, error) {
 	root := &cobra.Command{}
-	root.AddCommand(cli.TopicCommand(), cli.ConfigCommand(), cli.GroupCommand(), cli.ShareCommand(), cli.ClusterCommand(), cli.ApplyCommand(), cli.SchemaCommand())
+	root.AddCommand(cli.TopicCommand(), cli.ConfigCommand(), cli.GroupCommand(), cli.ShareCommand(), cli.ClusterCommand(), cli.ApplyCommand(), cli.SchemaCommand(), cli.LogDirCommand())
 	root.SetIn(strings.NewReader(""))
 	dialer := &conn.Dialer{Timeout: time.Minute, Connect: c.Dial, Security: &conn.Security{Login: rig.ScramLogin(user, "secret").LogIn}}
 	return rig.CommandWith(c.T, dial.Connection{Brokers: c.Addrs(), Dialer: dialer}, root, strings.Fields(line)...)

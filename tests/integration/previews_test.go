@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"testing"
 	"time"
 
@@ -57,7 +58,7 @@ func TestScriptsNeedExecuteOnlyToLoseRecords(t *testing.T) {
 		c.says("admin", "topic empty empty", `A mirror or a restore fills empty`)
 		c.says("team", "topic delete full --dry-run", `^topic full: TOPIC_AUTHORIZATION_FAILED`)
 		c.says("admin", "topic delete full", `full: deleted\n<nil>`)
-		c.says("admin", "topic delete full --purge", `can no longer be undeleted.*`+needsExecute)
+		c.says("admin", "topic delete full --purge", `cannot undelete it any more.*`+needsExecute)
 
 		c.says("admin", "config set broker log.retention.ms=30d", `from 7 d to 30 d.*Unlike the default retention.*`+needsExecute)
 		c.says("admin", "config set broker log.retention.ms=30d --execute", `<nil>`)
@@ -66,6 +67,49 @@ func TestScriptsNeedExecuteOnlyToLoseRecords(t *testing.T) {
 		c.says("admin", "config unset broker 1 log.retention.ms", `from 40 d to 35 d.*`+needsExecute)
 		c.says("admin", "config set broker gregor.topic.undelete.ms=0", `<nil>`)
 		c.says("admin", "topic delete compacted", `with 3 records.*gregor.topic.undelete.ms is 0.*`+needsExecute)
+	})
+}
+
+func TestNoSettingDropsJobsWithoutAConfirmation(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		c := startPreviews(t, rig.Options{})
+		c.must("topic create jobs --partitions 1")
+		c.must("share create q jobs --delay 1h")
+		c.says("admin", "share create q jobs --dead-letter-topic none", `<nil>`)
+		c.says("admin", "share create q jobs --dead-letter-topic letters", `<nil>`)
+		c.write("jobs", 3, 0)
+		c.says("admin", "config set group q gregor.share.max.age.ms=2h --dry-run", `from no limit to 2 h.*dead-letter topic letters.*up to 3 unfinished jobs`)
+		c.says("admin", "config set group q gregor.share.max.age.ms=2h", `<nil>`)
+		c.says("admin", "config unset group q errors.deadletterqueue.topic.name", `without a dead letter.*`+needsExecute)
+		c.says("admin", "share create q jobs --dead-letter-topic none", `without a dead letter.*`+needsExecute)
+		c.says("admin", "share create q jobs --dead-letter-topic none --execute", `<nil>`)
+		c.says("admin", "share create q jobs --max-age 90m --dry-run", `drops the jobs that are older than 1 h 30 min.*<nil>`)
+		c.says("admin", "share create q jobs --max-age 90m", needsExecute)
+		c.says("admin", "config set topic jobs retention.ms=90d", `includes unfinished jobs.*`+needsExecute)
+		c.write("letters", 1, 0)
+		c.says("admin", "config set topic letters retention.ms=7d", `dead letters.*`+needsExecute)
+	})
+}
+
+func TestQueueOfAnotherTeamIsProtectedAndNotNamed(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		o := rig.Options{}
+		for _, op := range []string{"Alter", "AlterConfigs"} {
+			o.ACLs = append(o.ACLs, rig.ACL{User: "team", Operation: op, Resource: "Topic", Name: "*"})
+		}
+		c := startPreviews(t, o)
+		c.must("topic create jobs plain --partitions 1")
+		c.must("share create secret jobs --order key")
+		c.write("jobs", 1, 0)
+		c.write("plain", 1, 0)
+		c.settle()
+		c.says("team", "topic add-partitions plain --to 2", `^Cluster [^\n]*\nplain: has 2 partitions\n<nil>`)
+		c.says("team", "config set topic plain retention.ms=90d", `<nil>`)
+		c.says("team", "topic add-partitions jobs --to 2", `order of a queue that you may not describe: .*--confirm-reordering jobs$`)
+		c.says("team", "config set topic jobs retention.ms=90d", needsExecute)
+		if out, _ := c.try("team", "topic add-partitions jobs --to 2 --dry-run -o json"); strings.Contains(out, "secret") {
+			t.Errorf("the team learns %s", out)
+		}
 	})
 }
 
@@ -103,7 +147,7 @@ func TestGrowthAndPruningNeedTheirOwnConfirmation(t *testing.T) {
 		c.must("topic create jobs --partitions 1 --config retention.ms=-1")
 		c.must("share create workers jobs --order key")
 		c.write("jobs", 2, 0)
-		c.says("admin", "topic add-partitions jobs --to 2 --execute", `read in order by workers.*nothing was changed.*--confirm-reordering jobs$`)
+		c.says("admin", "topic add-partitions jobs --to 2 --execute", `break the order of workers.*2 unfinished jobs.*nothing was changed.*--confirm-reordering jobs$`)
 		c.says("admin", "topic add-partitions jobs --to 2 --confirm-reordering jobs", `jobs: has 2 partitions\n<nil>`)
 		apply := "apply " + file + " --prune settings --scope jobs --execute"
 		c.says("admin", apply, `ORDER OF A QUEUE.*CAN DELETE RECORDS.*--confirm-deletion jobs\n.*--confirm-reordering jobs$`)
@@ -123,7 +167,8 @@ func drainOneOfThree(t *testing.T, factor, want string) {
 	c := startPreviews(t, rig.Options{Nodes: 3, Properties: map[string]string{"default.replication.factor": factor}})
 	c.must("topic create wide --replicas 3")
 	c.must("topic create narrow --replicas 1 --partitions 3")
-	c.says("admin", "cluster drain 3", want+`. Partitions can no longer be added to 1 topic`)
+	c.says("admin", "cluster drain 3", want+`. Partitions can no longer be added to 1 topic.*cannot create its topics for groups`)
+	c.says("admin", "logdir cordon --broker 3 --dry-run", want)
 	c.says("admin", "cluster drain 3 --execute --partial", `Broker 3 is cordoned`)
 	time.Sleep(10 * time.Second)
 	if _, err := c.try("admin", "topic create new"); (err != nil) != (factor == "3") {
@@ -149,8 +194,9 @@ func TestPreviewIsOutdatedOnlyByWorseConsequences(t *testing.T) {
 				t.Errorf("%s: %v\n%+v\n%+v", line, err, shown, now)
 			}
 		}
-		after("topic delete t", func() { c.write("t", 5, 0) }, false)
-		after("topic delete t", func() { c.write("t", 50, 0) }, true)
+		after("topic delete t --purge", func() { c.write("t", 5, 0) }, false)
+		after("topic delete t --purge", func() { c.write("t", 50, 0) }, true)
+		after("topic delete t", func() { c.write("t", 50, 0) }, false)
 		after("topic delete t", func() { c.must("config set broker gregor.topic.undelete.ms=30min") }, true)
 		after("topic delete t", func() { c.must("config set broker gregor.topic.undelete.ms=2h") }, false)
 		after("config set topic t retention.ms=30d", func() { c.must("config set topic t segment.ms=1d") }, false)

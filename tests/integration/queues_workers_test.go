@@ -241,7 +241,7 @@ func TestQueueIsNamedWhenPartitionsAreAdded(t *testing.T) {
 		for i, order := range []string{"none", "key"} {
 			c.ConfigureGroup(c.group, orderSetting, order)
 			out, err := c.CommandAt(1, cli.TopicCommand(), "add-partitions", "jobs", "--to", fmt.Sprint(2+i))
-			if isOrdered := order == "key"; (err != nil) != isOrdered || strings.Contains(out, "read in order by workers") != isOrdered {
+			if isOrdered := order == "key"; (err != nil) != isOrdered || strings.Contains(out, "break the order of workers") != isOrdered {
 				t.Fatalf("order %s: %v\n%s", order, err, out)
 			}
 		}

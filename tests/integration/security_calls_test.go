@@ -47,6 +47,7 @@ func newCallExamples() callExamples {
 	addExample(all, ext.GetStatus, ext.StatusRequest{})
 	addExample(all, ext.GetUsage, ext.UsageRequest{Periods: 1})
 	addExample(all, ext.GetLastUses, []ids.TopicID{{1}})
+	addExample(all, ext.ListHiddenQueues, []ids.TopicID{{1}})
 	addExample(all, ext.GetTopicRoles, []ids.TopicID{{1}})
 	addExample(all, ext.ListLagging, ext.None{})
 	addExample(all, ext.GetLagHistory, "g")

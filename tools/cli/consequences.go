@@ -19,6 +19,8 @@ type previewed[T any] struct {
 	asksOnlyIfFinal bool
 	// isAlwaysFinal is for a change whose subject can appear right after the preview, such as a transaction.
 	isAlwaysFinal bool
+	// checkFlags, unless it is nil, returns an error if the change needs a flag besides --execute. A yes replaces that flag.
+	checkFlags func(consequence.List) error
 	// run makes the change, or only its dry run. It may return results together with an error.
 	run          func(ctx context.Context, cl *kgo.Client, dryRun bool) ([]T, error)
 	consequences func(T) consequence.List
@@ -37,7 +39,7 @@ func (p previewed[T]) guarded(cmd *cobra.Command, o *Options) func(context.Conte
 		if err := o.NameCluster(ctx, cmd, cl); err != nil {
 			return nil, err
 		}
-		if !command.Executes(cmd) {
+		if !command.Executes(cmd) || p.checkFlags != nil {
 			if err := p.confirm(ctx, cmd, cl); err != nil {
 				return nil, err
 			}
@@ -61,13 +63,21 @@ func (p previewed[T]) confirm(ctx context.Context, cmd *cobra.Command, cl *kgo.C
 	if len(results) == 0 {
 		return err
 	}
-	needsAnswer := p.isAlwaysFinal || shown.IsFinal() || shown.Has(consequence.Reorders) || command.Asks(cmd) && !p.asksOnlyIfFinal
-	if !needsAnswer {
+	isFinal := p.isAlwaysFinal || shown.IsFinal()
+	switch {
+	case isFinal || shown.NeedsConfirmation() || command.Asks(cmd) && !p.asksOnlyIfFinal:
+		printConsequences(cmd, shown)
+	case p.asksOnlyIfFinal:
+		printConsequences(cmd, slices.DeleteFunc(shown, func(c consequence.Consequence) bool { return c.Kind != consequence.Note }))
+		return nil
+	default:
 		return nil
 	}
-	printConsequences(cmd, shown)
-	if refusal := command.Require(cmd, p.question); refusal != nil {
+	if refusal := p.requireConsent(cmd, shown, isFinal); refusal != nil {
 		return errors.Join(err, refusal)
+	}
+	if !command.Asks(cmd) {
+		return nil
 	}
 	results, now, err := p.preview(ctx, cl)
 	if len(results) == 0 {
@@ -77,6 +87,15 @@ func (p previewed[T]) confirm(ctx context.Context, cmd *cobra.Command, cl *kgo.C
 		return errors.Join(errors.New("nothing was changed"), err)
 	}
 	return nil
+}
+
+func (p previewed[T]) requireConsent(cmd *cobra.Command, shown consequence.List, isFinal bool) error {
+	if p.checkFlags != nil && !command.Asks(cmd) {
+		if err := p.checkFlags(shown); err != nil || !isFinal {
+			return err
+		}
+	}
+	return command.Require(cmd, p.question)
 }
 
 // printConsequences begins each line with its subject if the list has several.

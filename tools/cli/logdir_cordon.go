@@ -1,10 +1,12 @@
 package cli
 
 import (
+	"context"
 	"fmt"
 	"io"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor/tools/admin/logdir"
 	"github.com/gregorbroker/gregor/tools/cli/command"
@@ -25,7 +27,13 @@ func newLogDirCordonCommand(o *Options, cordons bool) *cobra.Command {
 				return human.Usage("name the broker with --broker ('gregor logdir list' shows them), or else a rack with --rack")
 			}
 			c.Dirs, c.DryRun = args, command.DryRun(cmd)
-			return Show(cmd, o, destructive(cmd, o, "", c.Run), func(t io.Writer, dirs []logdir.Dir) {
+			run := func(ctx context.Context, cl *kgo.Client) ([]logdir.Dir, error) {
+				for _, each := range c.Consequences(ctx, cl) {
+					command.Warn(cmd, each.Text)
+				}
+				return c.Run(ctx, cl)
+			}
+			return Show(cmd, o, destructive(cmd, o, "", run), func(t io.Writer, dirs []logdir.Dir) {
 				printLogDirs(t, dirs)
 				if c.DryRun {
 					fmt.Fprintln(t, "This would be the new state. Nothing was changed.")

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -14,8 +15,13 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/tools/admin"
+	"github.com/gregorbroker/gregor/tools/admin/config"
+	"github.com/gregorbroker/gregor/tools/admin/consequence"
+	"github.com/gregorbroker/gregor/tools/admin/preview"
 	"github.com/gregorbroker/gregor/tools/admin/share"
 	"github.com/gregorbroker/gregor/tools/cli/command"
 	"github.com/gregorbroker/gregor/tools/human"
@@ -87,7 +93,9 @@ func newShareCreateCommand(o *Options) *cobra.Command {
 			if c.Set, err = queueSettingsOf(cmd.Flags()); err != nil {
 				return err
 			}
-			err = Show(cmd, o, forEachName(args[:1], share.Named(c.Run)), printCreatedQueues)
+			err = Show(cmd, o, func(ctx context.Context, cl *kgo.Client) ([]*share.Created, error) {
+				return createQueue(ctx, cmd, o, cl, args[0], &c)
+			}, printCreatedQueues)
 			if c.LateStart != nil && c.DryRun {
 				c.Warnings = append(c.Warnings, c.LateStart.Error())
 			} else if c.LateStart != nil && err == nil {
@@ -120,6 +128,30 @@ func newShareCreateCommand(o *Options) *cobra.Command {
 	f.String("dead-letter-topic", "", "`topic` for records that are rejected or discarded, or none; it is created and enabled if necessary (default TOPIC.dlq.GROUP for a new group)")
 	f.Bool("copy-records", true, "copy key, value and headers into the dead letters")
 	return command.Acts(cmd)
+}
+
+// createQueue first asks for a confirmation if the settings let an existing queue drop jobs.
+func createQueue(ctx context.Context, cmd *cobra.Command, o *Options, cl *kgo.Client, name string, c *share.Creation) ([]*share.Created, error) {
+	edit := config.Edit{Kind: kmsg.ConfigResourceTypeGroupConfig, Name: name, Set: maps.Clone(c.Set)}
+	losses := func(ctx context.Context, cl *kgo.Client, _ bool) ([]consequence.List, error) {
+		list := preview.Deletions(ctx, cl, []config.Edit{edit})[0]
+		return []consequence.List{slices.DeleteFunc(list, func(c consequence.Consequence) bool { return c.Count == 0 })}, nil
+	}
+	change := previewed[consequence.List]{question: "Change the queue " + name + "?", asksOnlyIfFinal: true, run: losses,
+		consequences: func(list consequence.List) consequence.List { return list }}
+	if !c.DryRun && !command.Executes(cmd) {
+		if err := change.confirm(ctx, cmd, cl); err != nil {
+			return nil, err
+		}
+	}
+	created, err := forEachName([]string{name}, share.Named(c.Run))(ctx, cl)
+	if c.DryRun && len(created) > 0 {
+		_, created[0].Consequences, _ = change.preview(ctx, cl)
+		if !o.JSON() {
+			printConsequences(cmd, created[0].Consequences)
+		}
+	}
+	return created, err
 }
 
 // queueSettingsOf returns the settings whose flags were given.

@@ -42,7 +42,7 @@ If several topics have or had the name, choose one with --id.`,
 			}
 			WarnOfInternalTopics(cmd, args...)
 			d.names = args
-			d.NamesUsers = command.DryRun(cmd) || command.Asks(cmd)
+			d.IsShown = command.DryRun(cmd) || command.Asks(cmd)
 			change := previewed[TopicResult]{question: "Delete " + strings.Join(args, ", ") + "?", run: d.run, consequences: TopicResult.consequences}
 			return Show(cmd, o, change.guarded(cmd, o), printTopicResults)
 		},

@@ -40,35 +40,14 @@ That breaks the order of a queue, so such a topic needs a yes at a terminal, or
 			}
 			g.names = args
 			WarnOfInternalTopics(cmd, args...)
-			return Show(cmd, o, func(ctx context.Context, cl *kgo.Client) ([]TopicResult, error) {
-				return g.guarded(ctx, cmd, o, cl)
-			}, printTopicResults)
+			change := previewed[TopicResult]{question: "Add the partitions?", asksOnlyIfFinal: true, run: g.run, consequences: TopicResult.consequences,
+				checkFlags: func(list consequence.List) error { return checkReorderings(list, g.confirmed) }}
+			return Show(cmd, o, change.guarded(cmd, o), printTopicResults)
 		},
 	}
 	cmd.Flags().Int32Var(&g.to, "to", 0, "new total `number` of partitions")
 	cmd.Flags().StringSliceVar(&g.confirmed, "confirm-reordering", nil, confirmReorderingHelp)
 	return command.Acts(cmd)
-}
-
-func (g *topicGrowth) guarded(ctx context.Context, cmd *cobra.Command, o *Options, cl *kgo.Client) ([]TopicResult, error) {
-	change := previewed[TopicResult]{question: "Add the partitions?", asksOnlyIfFinal: true, run: g.run, consequences: TopicResult.consequences}
-	if command.DryRun(cmd) || command.Asks(cmd) && len(g.confirmed) == 0 {
-		return change.guarded(cmd, o)(ctx, cl)
-	}
-	planned, list, err := change.preview(ctx, cl)
-	if len(planned) == 0 {
-		return nil, err
-	}
-	printConsequences(cmd, slices.DeleteFunc(slices.Clone(list), func(c consequence.Consequence) bool { return c.Kind == consequence.Replaces }))
-	if err := checkReorderings(list, g.confirmed); err != nil {
-		return nil, err
-	}
-	if list.IsFinal() {
-		if err := command.Require(cmd, change.question); err != nil {
-			return nil, err
-		}
-	}
-	return g.run(ctx, cl, false)
 }
 
 func (g *topicGrowth) run(ctx context.Context, cl *kgo.Client, dryRun bool) ([]TopicResult, error) {
@@ -80,9 +59,6 @@ func (g *topicGrowth) run(ctx context.Context, cl *kgo.Client, dryRun bool) ([]T
 	}
 	return forEachTopic(ctx, cl, g.names, func(name string) (TopicResult, error) {
 		err := topic.Grow(ctx, cl, name, g.to, topic.How{ValidateOnly: dryRun})
-		if dryRun && err == nil {
-			consequences[name] = append(consequences[name], preview.ClosedCopy(ctx, cl, name)...)
-		}
 		return TopicResult{Topic: name, Result: fmt.Sprintf("%s %d partitions", has, g.to), Consequences: consequences[name]}, err
 	})
 }

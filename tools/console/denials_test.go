@@ -17,6 +17,7 @@ import (
 	"github.com/gregorbroker/gregor/gregortest"
 	"github.com/gregorbroker/gregor/tests/rig"
 	"github.com/gregorbroker/gregor/tools/admin"
+	"github.com/gregorbroker/gregor/tools/admin/logdir"
 )
 
 // denialLog reads the denials in the audit log of a node.
@@ -94,6 +95,28 @@ func TestNoRefreshCausesDenials(t *testing.T) {
 	for _, want := range []string{"/topics", "/topics/orders", "/overview/findings", "/group?name=billing", "/queue?name=senders"} {
 		if !slices.Contains(refreshed, want) {
 			t.Errorf("the walk has not found %s, but %q", want, refreshed)
+		}
+	}
+}
+
+// A monitor may describe everything, but no settings.
+func TestMovesAndQueuesCauseNoDenialsForAMonitor(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "audit.log")
+	c := startCluster(t, gregortest.ClusterOptions{
+		Properties: map[string]string{"gregor.audit.log.file": path, "offsets.topic.num.partitions": "1", "share.coordinator.state.topic.num.partitions": "1"},
+		Users:      []gregortest.User{{Name: "root", Super: true}, {Name: "monitor"}, {Name: "nobody"}}, Topics: []gregortest.Topic{{Name: "orders"}},
+		ACLs: []gregortest.ACL{{User: "monitor", Operation: "Describe", Resource: "Cluster"}, {User: "monitor", Operation: "Describe", Resource: "Topic", Name: "*"}},
+	})
+	open(t, c, "root").get("/queues/create").submit("queue", "senders", "topics", "orders").confirm()
+	_, err := (&logdir.Cordoning{Cordons: true, Broker: 1}).Run(t.Context(), kafkaClient(t, c, "root"))
+	rig.Must(t, err)
+	b, log := open(t, c, "monitor"), denialLog{t: t, path: path, cl: kafkaClient(t, c, "nobody")}
+	b.get("/moves").has("Broker 1 is cordoned")
+	b.get("/queues").has("senders")
+	for _, denial := range log.next() {
+		if strings.HasPrefix(denial, "DescribeConfigs") && (strings.Contains(denial, "orders") || strings.Contains(denial, "senders")) {
+			t.Errorf("the pages cause %s", denial)
 		}
 	}
 }

@@ -25,7 +25,7 @@ func TestEveryAdministratorSeesTheWholeDrain(t *testing.T) {
 		succeed(t, cl.ProduceSync(t.Context(), records...).FirstErr())
 	}
 	b, other := open(t, c, ""), open(t, c, "")
-	job := planMoves(b.get("/moves/drain?broker=2"), "throttle", "2KB", "moves", "1").submit().has("Running")
+	job := planMoves(b.get("/moves/drain?broker=2"), "throttle", "2KB", "moves", "1").has("Topics can no longer be created").submit().has("Running")
 	other.await("/moves", "Broker 2 is being drained, and has 3 replicas left", "Moving partitions 1 Waiting partitions 2 Left to copy 3")
 	other.get(job.url).is(http.StatusNotFound).has("Moves shows a drain")
 	b.get("/causes").has("Running: Drain broker 2")
@@ -46,4 +46,6 @@ func TestEveryAdministratorSeesTheWholeDrain(t *testing.T) {
 	planMoves(stopped.click("Continue the drain"), "throttle", "none").finish().has("Broker 2 is empty")
 	other.await("/brokers/2", "It is cordoned, so it gets none", "gregor cluster unregister 2").lacks("balance")
 	other.await("/moves", "A balance spreads").lacks("cordoned")
+	other.get("/brokers/2").click("Uncordon").has("gregor logdir uncordon --broker 2").confirm()
+	other.await("/brokers/2", "It gets some of each new topic").lacks("Uncordon")
 }

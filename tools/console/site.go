@@ -32,7 +32,7 @@ func commands() *cobra.Command {
 	root := &cobra.Command{Use: "gregor", SilenceErrors: true, SilenceUsage: true}
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return human.AsUsage(err) })
 	root.AddCommand(cli.TopicCommand(), cli.ConfigCommand(), produce.Command(), cli.GroupCommand(), cli.ShareCommand(), cli.TxnCommand(),
-		cli.ClusterCommand(), cli.UserCommand(), cli.ACLCommand(), cli.QuotaCommand())
+		cli.ClusterCommand(), cli.LogDirCommand(), cli.UserCommand(), cli.ACLCommand(), cli.QuotaCommand())
 	command.ReadNumbersAsShown(root)
 	return root
 }

@@ -157,6 +157,6 @@ func TestStreamsResetHasTheNewPartitionsOfASource(t *testing.T) {
 	t.Parallel()
 	p := startForStreams(t)
 	p.stoppedCounter("x")
-	p.run("topic add-partitions a --to 3").want(0, ``, `^$`)
+	p.run("topic add-partitions a --to 3").want(0, ``, `^Cluster [^\n]*\n$`)
 	p.run("group reset x --to earliest --execute").want(0, `x: 3 partitions reset\n$`, ``)
 }

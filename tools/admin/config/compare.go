@@ -98,7 +98,10 @@ func describeEdited(ctx context.Context, cl *kgo.Client, edits []Edit) []kmsg.De
 
 func compare(edit Edit, r kmsg.DescribeConfigsResponseResource) Comparison {
 	c := Comparison{Edit: edit, Before: Effective{Values: map[string]string{}}, After: Effective{Values: map[string]string{}}}
-	inherited, _ := extensions.InheritedTag.Get(&r.UnknownTags)
+	inherited, isTagged := extensions.InheritedTag.Get(&r.UnknownTags)
+	if !isTagged { // the last release does not say whether its retention is the default
+		_, inherited.IsRetentionDefault = Values(&r)[prop.GregorDeletionProtection.Name()]
+	}
 	for _, entry := range r.Configs {
 		if entry.IsSensitive {
 			continue

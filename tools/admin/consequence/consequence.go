@@ -85,6 +85,9 @@ func (l List) IsFinal() bool {
 	return slices.ContainsFunc(l, func(c Consequence) bool { return c.IsFinal })
 }
 
+// NeedsConfirmation reports whether the user must confirm the change in addition to asking for it.
+func (l List) NeedsConfirmation() bool { return l.IsFinal() || l.Has(Reorders) }
+
 // ErrOutdated means that a change was not made, because it would do more than its preview has said.
 var ErrOutdated = errors.New("the cluster has changed since the preview")
 
@@ -117,6 +120,7 @@ func (c Consequence) exceeds(before Consequence) bool {
 	if c.Grows {
 		limit += limit / 10
 	}
-	isLarger := before.Count != Unknown && (c.Count == Unknown || c.Count > limit)
+	canBeUndone := c.UndoMs > 0 && !c.IsFinal
+	isLarger := !canBeUndone && before.Count != Unknown && (c.Count == Unknown || c.Count > limit)
 	return isLarger || c.Basis != before.Basis || c.IsFinal && !before.IsFinal || c.UndoMs < before.UndoMs
 }

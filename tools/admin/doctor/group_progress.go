@@ -64,8 +64,8 @@ func (e *examination) groupProgress(ctx context.Context) {
 	}
 	for _, g := range e.largest(behind, "are behind") {
 		oldest := slices.MaxFunc(g.Partitions, func(a, b laggingPartition) int { return cmp.Compare(a.AgeMs, b.AgeMs) })
-		e.note("group "+g.Group, fmt.Sprintf("it makes progress, but %s, and the oldest is %v old", lagText(g),
-			wholeSeconds(oldest.AgeMs)),
+		e.note("group "+g.Group, fmt.Sprintf("it makes progress, but %s, and the oldest is %v old, in %s-%d", lagText(g),
+			wholeSeconds(oldest.AgeMs), oldest.Topic, oldest.Partition),
 			"If the lag in "+describeCommand(g)+" grows, make the consumers faster, or add some, up to one per partition")
 	}
 }

@@ -16,7 +16,7 @@ func settingsDisagree(p *examined) {
 	p.run(ConfigCommand, "set topic t min.insync.replicas=1")
 	p.has("", SettingsDiffer)
 
-	p.run(ConfigCommand, "set broker min.insync.replicas=1 log.retention.ms=3600000")
+	p.run(ConfigCommand, "set broker min.insync.replicas=1 log.retention.ms=3600000 --execute")
 	p.has(`'gregor config set broker min.insync.replicas=2'`, SettingsDiffer, SettingOverridden)
 	if notes := p.examine().Notes; len(notes) > 0 {
 		p.Errorf("want no note for the same retention in another unit, got %v", notes)

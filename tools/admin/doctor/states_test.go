@@ -377,7 +377,7 @@ func transactionsBlock(p *examined) {
 	if got := p.run(TxnCommand, "list"); !regexp.MustCompile(`BACK\nknown +Hanging .* t-0:1\n`).MatchString(got) {
 		p.Error(got)
 	}
-	if got, want := p.run(TxnCommand, fmt.Sprint("abort --hanging ", known)), fmt.Sprintf("producer %d: the hanging transaction in t-0 is aborted\n", known); got != want {
+	if got, want := p.run(TxnCommand, fmt.Sprint("abort --execute --hanging ", known)), fmt.Sprintf("producer %d: the hanging transaction in t-0 is aborted\n", known); got != want {
 		p.Errorf("%q, want %q", got, want)
 	}
 	stable, err := kadm.NewClient(p.cl).ListCommittedOffsets(p.ctx, "t")
@@ -428,7 +428,7 @@ func queueStandsStill(p *examined) {
 		p.must(cl.FlushAcks(p.ctx))
 	}
 	p.has("1 job at the delivery limit blocks its key", QueueStandsStill)
-	p.run(ConfigCommand, "set topic t retention.bytes=10")
+	p.run(ConfigCommand, "set topic t retention.bytes=10 --execute")
 	p.has("80% of retention.bytes=10", QueueStandsStill, JobsExpire)
 }
 

@@ -1,8 +1,9 @@
 package group
 
 import (
+	"crypto/sha256"
+	"encoding/binary"
 	"fmt"
-	"hash/fnv"
 	"time"
 
 	"github.com/gregorbroker/gregor/tools/admin"
@@ -34,23 +35,22 @@ type ResetSummary struct {
 	progress   uint64
 }
 
-// Add counts a partition with its previous offset, which is -1 if it has none. `before` records precede its new offset.
-func (s *ResetSummary) Add(topic string, partition int32, previous, before int64, e Effect) {
+// Add counts a partition with its previous offset, which is -1 if it has none. The log has earlierRecords before the new offset.
+func (s *ResetSummary) Add(topic string, partition int32, previous, earlierRecords int64, e Effect) {
 	s.partitions++
 	s.Skipped += e.Skipped
 	s.Repeated += e.Repeated
 	s.IsUpperBound = s.IsUpperBound || e.IsUpperBound
 	if previous < 0 {
-		s.unstarted += before
+		s.unstarted += earlierRecords
 	}
 	s.progress += Fingerprint(topic, partition, previous)
 }
 
 // Fingerprint returns a hash of a group's offset. The sum for all partitions changes if the group makes progress.
 func Fingerprint(topic string, partition int32, offset int64) uint64 {
-	h := fnv.New64a()
-	fmt.Fprint(h, topic, " ", partition, " ", offset, " ", offset)
-	return h.Sum64()
+	sum := sha256.Sum256(fmt.Append(nil, topic, " ", partition, " ", offset))
+	return binary.BigEndian.Uint64(sum[:])
 }
 
 // Consequences returns nil for a reset without partitions.
@@ -71,7 +71,7 @@ func (s *ResetSummary) Consequences(name string, to admin.Position) consequence.
 		}
 	}
 	add(consequence.Skips, "records", s.Skipped, s.IsUpperBound, "It skips %s that it has not finished.")
-	add(consequence.Skips, "earlier records", s.unstarted, false, "It begins after %s in the partitions where it has no offset yet.")
+	add(consequence.Skips, "earlier records", s.unstarted, false, "In the partitions where it has no offset yet, it never reads the %s before its first one.")
 	add(consequence.Repeats, "records", s.Repeated, s.IsUpperBound, "It gets %s again.")
 	if s.Skipped+s.Repeated+s.unstarted == 0 {
 		list = append(list, consequence.Noted(name, "It skips no record, and gets none again."))

@@ -37,8 +37,11 @@ func waitLimit(p extensions.LaggingPartition) time.Duration {
 	return min(UnusualWait(p), LongStandstill)
 }
 
-// isAdvancing reports whether the group is working off the backlog of a partition.
-func isAdvancing(p extensions.LaggingPartition) bool { return p.StillMs < waitLimit(p).Milliseconds() }
+// isAdvancing reports whether the group is working off the backlog of a partition. A consumer that gets only new records
+// there has time for its other partitions.
+func isAdvancing(p extensions.LaggingPartition) bool {
+	return p.StillMs < waitLimit(p).Milliseconds() && p.AgeMs >= minStandstill.Milliseconds()
+}
 
 // Standstills returns the partitions in which each group makes no progress. That may be intended.
 //

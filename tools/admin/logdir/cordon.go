@@ -19,12 +19,16 @@ import (
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/tools/admin/config"
+	"github.com/gregorbroker/gregor/tools/admin/consequence"
 	"github.com/gregorbroker/gregor/tools/admin/moves"
 	"github.com/gregorbroker/gregor/tools/human"
 )
 
 // cordonLimit is the time for which the command waits until the broker reports the change.
 const cordonLimit = 30 * time.Second
+
+// consequencesLimit keeps a broker that hangs from delaying a cordon for long.
+const consequencesLimit = 5 * time.Second
 
 // Cordoning keeps new replicas out of log directories, or lets them in again.
 type Cordoning struct {
@@ -33,6 +37,17 @@ type Cordoning struct {
 	Broker  int32
 	Rack    string   // if set, all its brokers instead of Broker
 	Dirs    []string // none: all
+}
+
+// Consequences returns what the cordon of whole brokers prevents. Run reports the errors of the cluster.
+func (c *Cordoning) Consequences(ctx context.Context, cl *kgo.Client) consequence.List {
+	if !c.Cordons || len(c.Dirs) > 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, consequencesLimit)
+	defer cancel()
+	list, _ := (&moves.Job{Drain: []int32{c.Broker}, Rack: c.Rack}).Consequences(ctx, cl)
+	return list
 }
 
 // Run returns the directories in their new state. In a rack, a broker that fails does not stop the others.

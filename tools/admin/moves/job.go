@@ -128,7 +128,7 @@ func (j Job) Run(ctx context.Context, s *Session, o Options, out Observer) error
 	defer release()
 	p := j.propose(v)
 	showPlan(out, p)
-	for _, c := range j.consequences(ctx, s, v) {
+	for _, c := range j.describeCordon(ctx, s, v) {
 		out.Warn("%s", c.Text)
 	}
 	obstacles, hidden := j.lastingObstacles(p), j.hiddenErr(v)

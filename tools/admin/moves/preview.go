@@ -49,7 +49,7 @@ func (j *Job) Preview(ctx context.Context, s *Session) (*Preview, error) {
 	for _, id := range j.Drain {
 		out.Cordons = out.Cordons || v.Disks[id].CanCordon && !v.Disks[id].AllCordoned()
 	}
-	out.Consequences = j.consequences(ctx, s, v)
+	out.Consequences = j.describeCordon(ctx, s, v)
 	targets := p.targets()
 	for k, partition := range v.Partitions {
 		if _, moving := v.Moving[k]; j.isBalance() && !moving && targets[k] == nil && partition.needsElection() {

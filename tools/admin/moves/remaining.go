@@ -3,12 +3,12 @@ package moves
 import (
 	"cmp"
 	"context"
-	"errors"
 	"maps"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/tools/admin"
 )
 
 // Remaining is what the commands' jobs have left to do, besides the running moves. It is derived from the cluster, so it
@@ -42,9 +42,11 @@ func (s *Session) ReadRemaining(ctx context.Context, running *State, isThrottled
 		return unknown, err
 	}
 	state.Moving = running.Moving
-	lists, err := readConfigs(ctx, s, kmsg.ConfigResourceTypeTopic, TopicsOf(SortedKeys(state.Partitions)), FollowerReplicas)
-	if err != nil && !errors.Is(err, kerr.TopicAuthorizationFailed) {
-		return unknown, err
+	var lists map[string]Settings
+	if isThrottled || len(running.Moving) == 0 { // a job without a throttle lists no moves
+		if lists, err = s.readThrottleLists(ctx, TopicsOf(SortedKeys(state.Partitions))); err != nil {
+			return unknown, err
+		}
 	}
 	out, copies := state.remaining(lists, cordoned)
 	if len(copies) == 0 {
@@ -57,6 +59,15 @@ func (s *Session) ReadRemaining(ctx context.Context, running *State, isThrottled
 		out.IsLowerBound = out.IsLowerBound || !known
 	}
 	return out, cmp.Or(disksErr, dirsErr)
+}
+
+// readThrottleLists returns nil unless the user may read all topics' settings. The audit log would record each denial.
+func (s *Session) readThrottleLists(ctx context.Context, names []string) (map[string]Settings, error) {
+	topics, err := admin.DescribeTopicsWithOperations(ctx, s, nil)
+	if err != nil || slices.ContainsFunc(names, func(name string) bool { return !topics.May(kmsg.ACLOperationDescribeConfigs, name) }) {
+		return nil, err
+	}
+	return readConfigs(ctx, s, kmsg.ConfigResourceTypeTopic, names, FollowerReplicas)
 }
 
 // remaining returns all but the bytes, and the number of new replicas for each partition that waits. `lists` has the

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -30,8 +29,8 @@ type Outcome struct {
 type Deletion struct {
 	Purge bool
 	ID    string // with Purge: chooses among the topics that have or had a name
-	// NamesUsers adds the clients and groups of each topic. That reads the offsets of all groups.
-	NamesUsers bool
+	// IsShown adds the records, clients and groups of each topic. That asks all brokers, and reads the offsets of all groups.
+	IsShown bool
 }
 
 // Run returns an entry for each name.
@@ -40,50 +39,54 @@ func (d Deletion) Run(ctx context.Context, cl *kgo.Client, names ...string) (map
 	if err != nil {
 		return nil, err
 	}
-	fates, err := askController(ctx, cl, names)
+	answers, err := askController(ctx, cl, names)
 	if err != nil {
 		return nil, err
 	}
 	out := map[string]Outcome{}
 	var existing []string
 	for _, name := range names {
-		fate := fates[name]
+		answer := answers[name]
 		if d.Purge {
 			id, isDeleted, err := topic.FindPurged(ctx, cl, name, d.ID)
 			if err != nil || isDeleted {
-				out[name] = purgeOfDeleted(name, id, fate, err)
+				out[name] = describePurge(name, id, answer, err)
 				continue
 			}
 		}
-		if err := cmp.Or(kerr.ErrorForCode(found[name].ErrorCode), admin.NewError(fate.ErrorCode, fate.Message)); err != nil {
+		if err := cmp.Or(kerr.ErrorForCode(found[name].ErrorCode), admin.NewError(answer.ErrorCode, answer.Message)); err != nil {
 			out[name] = Outcome{Err: err}
 			continue
 		}
 		existing = append(existing, name)
 	}
-	logs := readLogs(ctx, cl, existing)
+	isFinal := func(name string) bool { return d.Purge || answers[name].KeptMs < extensions.MinKeptMs }
+	logs := &logs{}
+	if d.IsShown || slices.ContainsFunc(existing, isFinal) {
+		logs = readLogs(ctx, cl, existing)
+	}
 	for _, name := range existing {
 		id := ids.UUID(found[name].TopicID).String()
-		out[name] = Outcome{Consequences: consequence.List{d.ofTopic(name, id, logs.all(name), fates[name])}}
+		out[name] = Outcome{Consequences: consequence.List{d.describe(name, id, logs.countAll(name), answers[name])}}
 	}
-	if d.NamesUsers && len(existing) > 0 {
+	if d.IsShown && len(existing) > 0 {
 		addUsers(ctx, cl, existing, out)
 	}
 	return out, nil
 }
 
-func purgeOfDeleted(name string, id ids.TopicID, fate extensions.DeletionOutcome, err error) Outcome {
-	if fate.ErrorCode == kerr.TopicAuthorizationFailed.Code || fate.ErrorCode == kerr.TopicDeletionDisabled.Code {
-		err = kerr.ErrorForCode(fate.ErrorCode)
+func describePurge(name string, id ids.TopicID, answer extensions.DeletionOutcome, err error) Outcome {
+	if answer.ErrorCode == kerr.TopicAuthorizationFailed.Code || answer.ErrorCode == kerr.TopicDeletionDisabled.Code {
+		err = kerr.ErrorForCode(answer.ErrorCode)
 	}
 	if err != nil {
 		return Outcome{Err: err}
 	}
 	return Outcome{Consequences: consequence.List{{Kind: consequence.Deletes, Subject: name, Of: "records", Count: consequence.Unknown,
-		IsFinal: true, Basis: id.String(), Text: fmt.Sprintf("The deleted topic %s can no longer be undeleted.", name)}}}
+		IsFinal: true, Basis: id.String(), Text: fmt.Sprintf("The records of the deleted topic %s are removed, so that you cannot undelete it any more.", name)}}}
 }
 
-func (d Deletion) ofTopic(name, id string, records int64, fate extensions.DeletionOutcome) consequence.Consequence {
+func (d Deletion) describe(name, id string, records int64, answer extensions.DeletionOutcome) consequence.Consequence {
 	c := consequence.Consequence{Kind: consequence.Deletes, Subject: name, Of: "records", Count: records, Basis: id, Grows: true}
 	c.Text = fmt.Sprintf("The topic %s is deleted with %s, and with the offsets of its groups. ", name, c.Amount("record", "records"))
 	if content := admin.InternalContent(name); content != "" {
@@ -92,12 +95,11 @@ func (d Deletion) ofTopic(name, id string, records int64, fate extensions.Deleti
 	switch {
 	case d.Purge:
 		c.Text += "This cannot be undone."
-	case fate.KeptMs == 0:
-		c.Text += "This cannot be undone. " + *cmp.Or(fate.Message, new(""))
+	case answer.KeptMs == 0:
+		c.Text += *cmp.Or(answer.Message, new(""))
 	default:
-		c.UndoMs = fate.KeptMs
-		kept := time.Duration(min(fate.KeptMs, maxDurationMs)) * time.Millisecond
-		c.Text += fmt.Sprintf("You can undelete it for %s, unless a disk needs the space.", human.Duration(kept))
+		c.UndoMs = answer.KeptMs
+		c.Text += fmt.Sprintf("You can undelete it for %s, unless a disk needs the space.", human.Duration(duration(answer.KeptMs)))
 	}
 	c.IsFinal = c.UndoMs < extensions.MinKeptMs
 	return c
@@ -130,32 +132,26 @@ func askController(ctx context.Context, cl *kgo.Client, names []string) (map[str
 			return assumeFinal(ctx, cl, names)
 		}
 		for i, name := range some {
+			if o := &outcomes[i]; o.ErrorCode == 0 && o.KeptMs == 0 {
+				o.Message = new("This cannot be undone. " + *cmp.Or(o.Message, new("")))
+			}
 			out[name] = outcomes[i]
 		}
 	}
 	return out, nil
 }
 
-// assumeFinal is for a controller that cannot preview a deletion, such as Apache Kafka. It checks only the permission.
+// assumeFinal is for a controller that cannot preview a deletion. Brokers do not report DELETE on the cluster, which
+// suffices too, so a missing permission is not certain.
 func assumeFinal(ctx context.Context, cl *kgo.Client, names []string) (map[string]extensions.DeletionOutcome, error) {
 	topics, err := admin.DescribeTopicsWithOperations(ctx, cl, names)
-	if err != nil {
-		return nil, err
-	}
 	out := map[string]extensions.DeletionOutcome{}
 	for _, name := range names {
-		if !topics.May(kmsg.ACLOperationDelete, name) && !mayDeleteAll(ctx, cl) {
-			out[name] = extensions.DeletionOutcome{ErrorCode: kerr.TopicAuthorizationFailed.Code}
-			continue
+		text := "Assume that this cannot be undone: Apache Kafka keeps no deleted topics, and a controller with an earlier gregor does not say whether it does."
+		if !topics.May(kmsg.ACLOperationDelete, name) {
+			text += " The user has no DELETE on the topic, so the deletion fails unless it has DELETE on the cluster."
 		}
-		out[name] = extensions.DeletionOutcome{Message: new("The controller does not promise to keep the topic, and Apache Kafka never does.")}
+		out[name] = extensions.DeletionOutcome{Message: &text}
 	}
-	return out, nil
-}
-
-// mayDeleteAll reports whether the user may have DELETE on the cluster. Brokers do not list that operation, so
-// ALTER stands for it.
-func mayDeleteAll(ctx context.Context, cl *kgo.Client) bool {
-	allowed, err := admin.ClusterOperations(ctx, cl)
-	return err != nil || extensions.Operations(allowed).Has(kmsg.ACLOperationAlter)
+	return out, err
 }

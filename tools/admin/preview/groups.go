@@ -29,16 +29,16 @@ func GroupDeletion(ctx context.Context, cl *kgo.Client, names []string, withTopi
 			errs = append(errs, fmt.Errorf("group %s: %w", d.Group, err))
 			continue
 		}
-		ofTopics, err := InternalTopics(ctx, cl, d.InternalTopics)
-		d.Consequences = append(ofGroup(toEnd), ofTopics...)
+		deletions, err := InternalTopics(ctx, cl, d.InternalTopics)
+		d.Consequences = append(describeGroup(toEnd), deletions...)
 		out = append(out, d)
 		errs = append(errs, err)
 	}
 	return out, errors.Join(errs...)
 }
 
-// ofGroup takes the plan of a reset to the end, which skips what the group has not read.
-func ofGroup(toEnd *group.Reset) consequence.List {
+// describeGroup takes the plan of a reset to the end, which skips what the group has not read.
+func describeGroup(toEnd *group.Reset) consequence.List {
 	name := toEnd.Group
 	offsets := consequence.Consequence{Kind: consequence.Deletes, Subject: name, Of: "offsets", IsFinal: true}
 	unread := consequence.Consequence{Kind: consequence.Skips, Subject: name, Of: "records", Grows: true}
@@ -53,11 +53,12 @@ func ofGroup(toEnd *group.Reset) consequence.List {
 		}
 	}
 	offsets.Basis = fmt.Sprint(progress)
-	offsets.Text = fmt.Sprintf("The group %s is deleted with %s. This cannot be undone.", name, offsets.Amount("committed offset", "committed offsets"))
+	offsets.Text = fmt.Sprintf("The group %s is deleted with all its committed offsets. This cannot be undone. It has %s in the topics that you may describe.",
+		name, offsets.Amount("offset", "offsets"))
 	if unread.Count == 0 {
 		return consequence.List{offsets}
 	}
-	unread.Text = fmt.Sprintf("A consumer that uses the name again begins at its auto.offset.reset. With latest, it skips %s that the group has not read.",
+	unread.Text = fmt.Sprintf("A consumer that uses the name again begins at its auto.offset.reset. With latest, it skips %s there that the group has not read.",
 		unread.Amount("record", "records"))
 	return consequence.List{offsets, unread}
 }

@@ -3,11 +3,10 @@ package preview
 import (
 	"context"
 	"fmt"
-	"maps"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/tools/admin"
 	"github.com/gregorbroker/gregor/tools/admin/consequence"
@@ -21,53 +20,44 @@ func Growth(ctx context.Context, cl *kgo.Client, names ...string) map[string]con
 	if len(names) == 0 {
 		return out
 	}
-	logs := readLogs(ctx, cl, names)
+	topics, _ := admin.DescribeTopicsWithOperations(ctx, cl, names) // the change itself reports an error
+	readers := readReaders(ctx, cl, topics)
+	settings := readVisibleSettings(ctx, cl, topics, sourceKey, topicKeys.policy)
 	for _, name := range names {
-		partitions := len(logs.topics.Partitions(name))
-		text := fmt.Sprintf("The topic %s can never return to %s.", name, human.Count(partitions, "partition", "partitions"))
-		if logs.all(name) != 0 {
-			text += " Its records stay where they are, so a key can get a second partition, and consumers can read it out of order."
-		}
-		out[name] = consequence.List{{Kind: consequence.Replaces, Subject: name, Of: "settings", Count: 1, Text: text, Basis: fmt.Sprint(partitions)}}
+		partitions := len(topics.Partitions(name))
+		list := consequence.List{{Kind: consequence.Replaces, Subject: name, Of: "settings", Count: 1, Basis: fmt.Sprint(partitions),
+			Text: fmt.Sprintf("The topic %s can never return to its %s. Its records stay where they are, "+
+				"so consumers can read those of one key out of order.", name, human.Count(partitions, "partition", "partitions"))}}
 		if content := admin.InternalContent(name); content != "" {
-			out[name] = append(out[name], consequence.Consequence{Kind: consequence.Deletes, Subject: name, Count: consequence.Unknown,
-				IsFinal: true, Text: fmt.Sprintf("The brokers find their state by the number of partitions, so the cluster can lose %s.", content)})
+			list = append(list, consequence.Consequence{Kind: consequence.Deletes, Subject: name, Count: consequence.Unknown, IsFinal: true,
+				Text: fmt.Sprintf("The brokers find their state by the number of partitions, so the cluster can lose %s.", content)})
+		} else if strings.Contains(settings[name][topicKeys.policy], "compact") {
+			list = append(list, consequence.Noted(name, "%s is compacted. A key that gets another partition keeps its old value in the old one.", name))
 		}
+		out[name] = slices.Concat(list, noteClosedCopy(name, settings[name]), readers.describeReordering(name))
 	}
-	addOrderedQueues(ctx, cl, out)
 	return out
 }
 
-func addOrderedQueues(ctx context.Context, cl *kgo.Client, out map[string]consequence.List) {
-	limited, cancel := context.WithTimeout(ctx, countTimeout)
-	defer cancel()
-	ordered, unknown, err := share.OrderedTopics(limited, cl)
-	allowed, unchecked := admin.ClusterOperations(limited, cl)
-	for name, list := range out {
-		reordering := consequence.Consequence{Kind: consequence.Reorders, Subject: name, Of: "queues"}
-		if queues := readersOf(name, ordered); len(queues) > 0 {
-			reordering.Count = int64(len(queues))
-			reordering.Text = fmt.Sprintf("%s is read in order by %s, and new records of a key can overtake unfinished ones in its old partition. "+
-				"First pause the producers until 'gregor share list' shows no lag.", name, human.Some(queues))
-			list = append(list, reordering)
-		} else if err != nil {
-			reordering.Count = consequence.Unknown
-			reordering.Text = fmt.Sprintf("A queue may read %s in order, which new partitions break. Not all queues can be read: %v", name, err)
-			list = append(list, reordering)
+func (t topicReaders) describeReordering(topic string) consequence.List {
+	isOrdered := func(r share.Reader) bool { return r.MayBeOrdered }
+	var queues []string
+	for _, r := range t.byTopic[topic] {
+		if isOrdered(r) {
+			queues = append(queues, r.Group)
 		}
-		for _, queue := range readersOf(name, unknown) {
-			list = append(list, consequence.Noted(name, "It is not checked whether the share group %s has an order, "+
-				"which new partitions break. That needs DESCRIBE_CONFIGS on the group.", queue))
-		}
-		if unchecked == nil && allowed&(1<<kmsg.ACLOperationDescribe) == 0 {
-			list = append(list, consequence.Noted(name, "It is not checked whether a share group that this user may not describe has an order, "+
-				"which new partitions break. That needs DESCRIBE on the cluster."))
-		}
-		out[name] = list
 	}
-}
-
-func readersOf(topic string, topicsByQueue map[string][]string) []string {
-	queues := slices.Sorted(maps.Keys(topicsByQueue))
-	return slices.DeleteFunc(queues, func(queue string) bool { return !slices.Contains(topicsByQueue[queue], topic) })
+	c := consequence.Consequence{Kind: consequence.Reorders, Subject: topic, Of: "queues", Count: int64(len(queues))}
+	switch {
+	case len(queues) > 0:
+		jobs := consequence.Consequence{Count: sumJobs(t.byTopic[topic], isOrdered)}
+		c.Text = fmt.Sprintf("New partitions of %s can break the order of %s: a new record overtakes the unfinished ones of its key in the old partition. "+
+			"That concerns %s now. First pause the producers, and let the workers finish.", topic, human.Some(queues), jobs.Amount("unfinished job", "unfinished jobs"))
+	case t.err != nil:
+		c.Count = consequence.Unknown
+		c.Text = fmt.Sprintf("New partitions of %s can break the order of a queue, and not all queues can be read: %v", topic, t.err)
+	default:
+		return nil
+	}
+	return consequence.List{c}
 }

@@ -25,6 +25,7 @@ const (
 	byLeavingTiers
 	byUncleanElection
 	byJobAge
+	byLosingLetters
 )
 
 // tightening is a mechanism that deletes more after an edit.
@@ -49,18 +50,19 @@ var (
 	brokerKeys = keyNames{prop.LogCleanupPolicy.Name(), prop.LogRetentionMs.Name(), prop.LogRetentionBytes.Name(),
 		prop.LogCleanerMinCompactionLagMs.Name(), prop.LogCleanerDeleteRetentionMs.Name()}
 
-	tieringKey = prop.RemoteStorageEnable.Name()
-	uncleanKey = prop.UncleanLeaderElectionEnable.Name()
-	lettersKey = prop.ErrorsDeadletterqueueGroupEnable.Name()
-	jobAgeKey  = prop.GregorShareMaxAgeMs.Name()
+	tieringKey     = prop.RemoteStorageEnable.Name()
+	uncleanKey     = prop.UncleanLeaderElectionEnable.Name()
+	lettersKey     = prop.ErrorsDeadletterqueueGroupEnable.Name()
+	letterTopicKey = prop.ErrorsDeadletterqueueTopicName.Name()
+	jobAgeKey      = prop.GregorShareMaxAgeMs.Name()
 )
 
-func (k keyNames) all() []string { return []string{k.policy, k.ms, k.bytes, k.minLag, k.tombstoneMs} }
+func (k keyNames) list() []string { return []string{k.policy, k.ms, k.bytes, k.minLag, k.tombstoneMs} }
 
 // canDelete reports whether some value of a key lets the brokers delete more. The local retention does not, because
 // it deletes only segments that are in tiered storage.
 func canDelete(key string) bool {
-	return slices.Contains(slices.Concat(topicKeys.all(), brokerKeys.all(), []string{tieringKey, uncleanKey, lettersKey, jobAgeKey}), key)
+	return slices.Contains(slices.Concat(topicKeys.list(), brokerKeys.list(), []string{tieringKey, uncleanKey, lettersKey, letterTopicKey, jobAgeKey}), key)
 }
 
 // limitOf parses a retention. The broker has validated it.
@@ -83,16 +85,19 @@ func tightenings(c config.Comparison) []tightening {
 		if _, isSet := c.Set[jobAgeKey]; isSet && limit != 0 && (wasOff || e.lowers(jobAgeKey)) { // the default is 0, which is off
 			found = append(found, tightening{mechanism: byJobAge, key: jobAgeKey, limit: limit})
 		}
+		if next, _ := e.newValue(letterTopicKey); e.changes(letterTopicKey) && next == "" && c.Before.Values[letterTopicKey] != "" {
+			found = append(found, tightening{mechanism: byLosingLetters, key: letterTopicKey})
+		}
 		return found
 	case kmsg.ConfigResourceTypeBroker:
-		found = e.ofLogs(brokerKeys)
+		found = e.logTightenings(brokerKeys)
 	default:
-		found = e.ofLogs(topicKeys)
+		found = e.logTightenings(topicKeys)
 	}
-	if e.turns(tieringKey, false) {
+	if e.switchesTo(tieringKey, false) {
 		found = append(found, tightening{mechanism: byLeavingTiers, key: tieringKey})
 	}
-	if e.turns(uncleanKey, true) {
+	if e.switchesTo(uncleanKey, true) {
 		found = append(found, tightening{mechanism: byUncleanElection, key: uncleanKey})
 	}
 	return found
@@ -126,8 +131,8 @@ func (e edited) lowers(key string) bool {
 	return e.changes(key) && e.newLimit(key) < noLimit && (!wasKnown || e.newLimit(key) < limitOf(old))
 }
 
-// turns reports whether a boolean key may get a value that it does not have.
-func (e edited) turns(key string, to bool) bool {
+// switchesTo reports whether a boolean key may get a value that it does not have.
+func (e edited) switchesTo(key string, to bool) bool {
 	value, isKnown := e.newValue(key)
 	wanted := strconv.FormatBool(to)
 	return e.changes(key) && !strings.EqualFold(e.Before.Values[key], wanted) && (!isKnown || strings.EqualFold(value, wanted))
@@ -141,7 +146,7 @@ func (e edited) policy(key, part string) (applies, isAdded bool) {
 	return applies || e.Kind == kmsg.ConfigResourceTypeBroker, isAdded // a topic may have its own policy
 }
 
-func (e edited) ofLogs(k keyNames) (found []tightening) {
+func (e edited) logTightenings(k keyNames) (found []tightening) {
 	deletes, addsDeletion := e.policy(k.policy, "delete")
 	compacts, addsCompaction := e.policy(k.policy, "compact")
 	add := func(m mechanism, cause, limitKey string) {
@@ -155,7 +160,7 @@ func (e edited) ofLogs(k keyNames) (found []tightening) {
 		add(byAge, k.ms, k.ms)
 	case e.Before.IsRetentionDefault && !e.After.IsRetentionDefault:
 		found = append(found, tightening{byAge, k.ms, e.newLimit(k.ms), true})
-	case e.Before.IsRetentionDefault && e.turns(lettersKey, false):
+	case e.Before.IsRetentionDefault && e.switchesTo(lettersKey, false):
 		add(byAge, lettersKey, k.ms)
 	}
 	switch {

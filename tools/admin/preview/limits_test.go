@@ -44,6 +44,8 @@ func TestOnlySomeValuesDeleteMore(t *testing.T) {
 		{"broker", "log.cleanup.policy=compact log.retention.ms=5", "log.retention.ms=4", []mechanism{byAge}},
 		{"group", "gregor.share.max.age.ms=0", "gregor.share.max.age.ms=9", []mechanism{byJobAge}},
 		{"group", "gregor.share.max.age.ms=9", "gregor.share.max.age.ms=0", nil},
+		{"group", "errors.deadletterqueue.topic.name=a", "errors.deadletterqueue.topic.name=?", []mechanism{byLosingLetters}},
+		{"group", "errors.deadletterqueue.topic.name=a", "errors.deadletterqueue.topic.name=b", nil},
 		{"group", "gregor.share.max.age.ms=9", "gregor.share.max.age.ms=10", nil},
 	} {
 		compared := config.Comparison{Kind: config.Kinds[c.kind], Set: pairs(c.edit)}

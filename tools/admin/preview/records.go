@@ -4,6 +4,9 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"slices"
+	"strings"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -14,14 +17,20 @@ import (
 	"github.com/gregorbroker/gregor/tools/admin/config"
 	"github.com/gregorbroker/gregor/tools/admin/consequence"
 	"github.com/gregorbroker/gregor/tools/admin/logdir"
+	"github.com/gregorbroker/gregor/tools/admin/share"
 	"github.com/gregorbroker/gregor/tools/admin/tiered"
 	"github.com/gregorbroker/gregor/tools/human"
 )
 
-// countTimeout limits each count, so that a broker that hangs makes a number unknown instead of preventing the change.
-const countTimeout = 10 * time.Second
+// These limits let a broker that hangs make a count unknown, instead of preventing the change.
+const (
+	offsetsTimeout = 5 * time.Second
+	searchTimeout  = 10 * time.Second // a search by time may read a slow disk or an object store
+)
 
-const maxDurationMs = math.MaxInt64 / int64(time.Millisecond)
+func duration(ms int64) time.Duration {
+	return time.Duration(min(ms, math.MaxInt64/int64(time.Millisecond))) * time.Millisecond
+}
 
 // logs counts the records of topics. Like lags, its numbers count offsets, so transaction markers count too.
 type logs struct {
@@ -36,24 +45,26 @@ func readLogs(ctx context.Context, cl *kgo.Client, names []string) *logs {
 	l := &logs{ctx: ctx, cl: cl}
 	if len(names) > 0 {
 		l.topics, _ = admin.DescribeTopics(ctx, cl, names) // the counts are then unknown
-		l.starts = l.list(names, admin.LogStart)
-		l.ends = l.list(names, admin.LogEnd)
+		var asking sync.WaitGroup
+		asking.Go(func() { l.starts = l.list(names, admin.LogStart, offsetsTimeout) })
+		l.ends = l.list(names, admin.LogEnd, offsetsTimeout)
+		asking.Wait()
 	}
 	return l
 }
 
-func (l *logs) list(names []string, timestamp int64) map[ids.TopicPartition]admin.Offset {
+func (l *logs) list(names []string, timestamp int64, timeout time.Duration) map[ids.TopicPartition]admin.Offset {
 	var partitions []ids.TopicPartition
 	for _, name := range names {
 		partitions = append(partitions, l.topics.Partitions(name)...)
 	}
-	ctx, cancel := context.WithTimeout(l.ctx, countTimeout)
+	ctx, cancel := context.WithTimeout(l.ctx, timeout)
 	defer cancel()
 	return l.topics.ListOffsets(ctx, l.cl, partitions, timestamp)
 }
 
-// before counts the records of a topic before some offsets. The offset -1 stands for the end.
-func (l *logs) before(name string, offsets map[ids.TopicPartition]admin.Offset) (sum int64) {
+// countBefore counts the records of a topic before some offsets. The offset -1 stands for the end.
+func (l *logs) countBefore(name string, offsets map[ids.TopicPartition]admin.Offset) (sum int64) {
 	partitions := l.topics.Partitions(name)
 	if len(partitions) == 0 {
 		return consequence.Unknown
@@ -71,7 +82,7 @@ func (l *logs) before(name string, offsets map[ids.TopicPartition]admin.Offset) 
 	return sum
 }
 
-func (l *logs) all(name string) int64 { return l.before(name, l.ends) }
+func (l *logs) countAll(name string) int64 { return l.countBefore(name, l.ends) }
 
 // excessBytes returns the size by which the partitions of a topic exceed a limit.
 func (l *logs) excessBytes(name string, limit int64, dirs []logdir.Dir) (sum int64) {
@@ -99,20 +110,28 @@ type extents struct {
 	firstNewer  map[int64]map[ids.TopicPartition]admin.Offset // by the age in ms
 	localStarts map[ids.TopicPartition]admin.Offset
 	dirs        []logdir.Dir
+	readers     topicReaders   // of the topics that lose the default retention
+	jobs        []share.Reader // of the edited queues
+	jobsErr     error
 }
 
 func readExtents(ctx context.Context, cl *kgo.Client, compared []config.Comparison) *extents {
-	var all, sized, leavingTiers []string
+	var all, sized, leavingTiers, queues []string
+	endsDefault := false
 	byLimit := map[int64][]string{}
 	for _, c := range compared {
 		found := tightenings(c)
+		if c.Kind == kmsg.ConfigResourceTypeGroupConfig && len(found) > 0 {
+			queues = append(queues, c.Name)
+		}
 		if c.Kind != kmsg.ConfigResourceTypeTopic || len(found) == 0 {
 			continue
 		}
 		all = append(all, c.Name)
 		for _, t := range found {
+			endsDefault = endsDefault || t.endsDefault
 			switch {
-			case t.mechanism == byAge && t.limit != unknownLimit:
+			case (t.mechanism == byAge || t.mechanism == byCompaction && t.limit > 0) && t.limit != unknownLimit:
 				byLimit[t.limit] = append(byLimit[t.limit], c.Name)
 			case t.mechanism == bySize:
 				sized = append(sized, c.Name)
@@ -123,11 +142,15 @@ func readExtents(ctx context.Context, cl *kgo.Client, compared []config.Comparis
 	}
 	x := &extents{logs: readLogs(ctx, cl, all), firstNewer: map[int64]map[ids.TopicPartition]admin.Offset{}}
 	for ms, names := range byLimit {
-		x.firstNewer[ms] = x.list(names, max(time.Now().UnixMilli()-ms, 0))
+		x.firstNewer[ms] = x.list(names, max(time.Now().UnixMilli()-ms, 0), searchTimeout)
 	}
-	x.localStarts = x.list(leavingTiers, admin.LocalStart)
+	x.localStarts = x.list(leavingTiers, admin.LocalStart, offsetsTimeout)
+	if endsDefault && slices.ContainsFunc(all, func(name string) bool { return x.countAll(name) != 0 }) {
+		x.readers = readReaders(ctx, cl, x.topics)
+	}
+	x.jobs, x.jobsErr = share.Readers(ctx, cl, queues)
 	if len(sized) > 0 {
-		limited, cancel := context.WithTimeout(ctx, countTimeout)
+		limited, cancel := context.WithTimeout(ctx, offsetsTimeout)
 		defer cancel()
 		x.dirs, _ = logdir.DescribeSizes(limited, cl, sized) // the sizes are then unknown
 	}
@@ -140,6 +163,10 @@ func deletions(ctx context.Context, cl *kgo.Client, compared []config.Comparison
 	out := make([]consequence.List, len(compared))
 	for i, c := range compared {
 		for _, t := range tightenings(c) {
+			if c.Kind == kmsg.ConfigResourceTypeGroupConfig {
+				out[i] = append(out[i], describeGivenUp(c, t, x.countJobs(c.Name)))
+				continue
+			}
 			d := consequence.Consequence{Kind: consequence.Deletes, Subject: subjectOf(c.Resource), Key: t.key,
 				Of: "records", Count: consequence.Unknown, IsUpperBound: true, IsFinal: true, Grows: true}
 			if c.Kind == kmsg.ConfigResourceTypeTopic {
@@ -152,9 +179,16 @@ func deletions(ctx context.Context, cl *kgo.Client, compared []config.Comparison
 	return out
 }
 
+func (x *extents) countJobs(queue string) int64 {
+	if x.jobsErr != nil {
+		return consequence.Unknown
+	}
+	return sumJobs(x.jobs, func(r share.Reader) bool { return r.Group == queue })
+}
+
 // count sets the extent of a deletion in a topic. A stricter limit for a topic without records needs no confirmation.
 func (x *extents) count(d *consequence.Consequence, c config.Comparison, t tightening) {
-	stored := x.all(c.Name)
+	stored := x.countAll(c.Name)
 	d.IsFinal = stored != 0 || t.mechanism == byUncleanElection
 	if t.mechanism == bySize {
 		d.Of = "bytes"
@@ -164,14 +198,17 @@ func (x *extents) count(d *consequence.Consequence, c config.Comparison, t tight
 		d.Count = 0
 	case t.limit == unknownLimit && t.mechanism != byCompaction:
 	case t.mechanism == byAge:
-		d.Count = x.before(c.Name, x.firstNewer[t.limit])
-		d.IsFinal = d.Count != 0 || !t.endsDefault
+		d.Count = x.countBefore(c.Name, x.firstNewer[t.limit])
+		hasLetters := strings.EqualFold(c.Before.Values[lettersKey], "true")
+		d.IsFinal = d.Count != 0 || !t.endsDefault || hasLetters || x.readers.mayHoldJobs(c.Name)
 	case t.mechanism == bySize && !tiered.IsTiered(c.Before.Values):
 		d.Count = x.excessBytes(c.Name, t.limit, x.dirs)
 	case t.mechanism == byLeavingTiers:
-		d.Count = x.before(c.Name, x.localStarts)
+		d.Count = x.countBefore(c.Name, x.localStarts)
 		d.IsFinal = d.Count != 0
-	case t.mechanism == byCompaction || t.mechanism == byTombstoneAge:
+	case t.mechanism == byCompaction && t.limit > 0:
+		d.Count = x.countBefore(c.Name, x.firstNewer[t.limit])
+	case t.mechanism == byCompaction:
 		d.Count = stored
 	}
 }
@@ -183,7 +220,7 @@ func describe(d consequence.Consequence, c config.Comparison, t tightening) stri
 	}
 	age, size := "the brokers' default", "the brokers' default"
 	if t.limit != unknownLimit {
-		age = human.Duration(time.Duration(min(t.limit, maxDurationMs)) * time.Millisecond)
+		age = human.Duration(duration(t.limit))
 		size = human.Bytes(t.limit)
 	}
 	var rule string
@@ -192,6 +229,8 @@ func describe(d consequence.Consequence, c config.Comparison, t tightening) stri
 		rule = fmt.Sprintf("The brokers delete the records of %s that are older than %s, a segment at a time.", where, age)
 		if c.Before.IsRetentionDefault && (!c.After.IsRetentionDefault || t.key == lettersKey) {
 			rule += " Unlike the default retention, this includes unfinished jobs, dead letters, and new records with old timestamps."
+		} else if c.After.IsRetentionDefault {
+			rule += " This default retention keeps unfinished jobs, dead letters, and records that have arrived within that time."
 		}
 	case bySize:
 		rule = fmt.Sprintf("The brokers delete the oldest segments of %s where a partition exceeds %s.", where, size)
@@ -206,8 +245,6 @@ func describe(d consequence.Consequence, c config.Comparison, t tightening) stri
 		rule = fmt.Sprintf("The brokers delete the records of %s that are only in tiered storage.", where)
 	case byUncleanElection:
 		return fmt.Sprintf("A replica of %s that is not in sync can become the leader. The records that it is missing are then lost.", where)
-	case byJobAge:
-		return fmt.Sprintf("The queue %s gives up the jobs that are older than %s. Only a dead-letter topic keeps them.", where, age)
 	}
 	switch {
 	case d.Count == 0 && d.IsFinal:
@@ -216,6 +253,8 @@ func describe(d consequence.Consequence, c config.Comparison, t tightening) stri
 		return rule + " That affects no record now."
 	case d.Count == consequence.Unknown:
 		return rule + " This cannot be undone."
+	case t.mechanism == byCompaction:
+		return rule + fmt.Sprintf(" It examines %s now, and cannot be undone.", d.Amount("record", "records"))
 	case t.mechanism == bySize:
 		return rule + fmt.Sprintf(" That is up to %s now, and cannot be undone.", human.Bytes(d.Count))
 	}

@@ -5,6 +5,8 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -22,7 +24,7 @@ func Edit(ctx context.Context, cl *kgo.Client, edit config.Edit) (consequence.Li
 		return nil, nil
 	}
 	compared := config.Compare(ctx, cl, []config.Edit{edit})
-	return slices.Concat(replacements(compared[0]), ofClosing(compared[0]), deletions(ctx, cl, compared)[0]), nil
+	return slices.Concat(replacements(compared[0]), describeClosing(compared[0]), deletions(ctx, cl, compared)[0]), nil
 }
 
 // Deletions returns, for each edit, the records that the brokers would delete or give up. It does not validate the edits.
@@ -75,5 +77,16 @@ func replacements(c config.Comparison) (list consequence.List) {
 }
 
 func readable(key, value string) string {
-	return cmp.Or(config.InUnits(key, value), value, "an empty value")
+	_, notNumber := strconv.ParseUint(value, 10, 64)
+	switch units := config.InUnits(key, value); {
+	case units != "":
+		return units
+	case key == jobAgeKey && value == "0":
+		return config.NoLimit
+	case notNumber == nil && strings.HasSuffix(key, ".ms"):
+		return value + " ms"
+	case notNumber == nil && strings.HasSuffix(key, ".bytes"):
+		return value + " B"
+	}
+	return cmp.Or(value, "an empty value")
 }

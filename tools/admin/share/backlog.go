@@ -49,7 +49,7 @@ func (g *Group) backlogs(ctx context.Context) (map[topicPartition]backlog, error
 			if p.StartOffset >= 0 {
 				b.ranges, _ = extensions.UnfinishedTag.Get(&p.UnknownTags)
 			}
-			if p.StartOffset >= 0 && b.ranges == nil { // Apache Kafka
+			if p.StartOffset >= 0 && b.ranges == nil { // the coordinator does not know the tag
 				b.ranges = [][2]ids.Offset{{ids.Offset(p.StartOffset), math.MaxInt64}}
 			}
 			out[tp] = b

@@ -15,6 +15,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/tools/admin"
 	"github.com/gregorbroker/gregor/tools/admin/config"
+	"github.com/gregorbroker/gregor/tools/admin/consequence"
 	"github.com/gregorbroker/gregor/tools/human"
 )
 
@@ -26,7 +27,8 @@ type Created struct {
 	Started  []Start           `json:"started"`  // partitions that had no start offset before
 	DryRun   bool              `json:"dryRun,omitempty"`
 	// LetterTopicResult says what was done to the dead-letter topic: created, enabled, or nothing.
-	LetterTopicResult string `json:"deadLetterTopicResult,omitempty"`
+	LetterTopicResult string           `json:"deadLetterTopicResult,omitempty"`
+	Consequences      consequence.List `json:"consequences,omitempty"` // only in a dry run
 }
 
 // SettingFlags maps the flags of gregor share create to the keys that they set.

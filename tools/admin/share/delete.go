@@ -83,7 +83,7 @@ func (g *Group) previewDeletion(ctx context.Context, cl *kgo.Client, settings []
 		c.Count = consequence.Unknown
 	}
 	c.Text = fmt.Sprintf("The queue %s is deleted with its progress and %s, and gives up %s. This cannot be undone. "+
-		"Its topics and its dead-letter topic remain.", g.name, human.Count(len(settings), "setting", "settings"), c.Amount("unfinished job", "unfinished jobs"))
+		"No topic is deleted.", g.name, human.Count(len(settings), "setting", "settings"), c.Amount("unfinished job", "unfinished jobs"))
 	return Deleted{Group: g.name, Result: human.Result(true, "deleted"), Consequences: consequence.List{c}}, nil
 }
 

@@ -26,8 +26,8 @@ type Aborted struct {
 	Consequences consequence.List `json:"consequences,omitempty"` // only in a dry run
 }
 
-// discards returns the consequences of an abort. The basis tells a producer's transactions apart.
-func discards(subject, where, more string, basis int64) consequence.List {
+// describeAbort returns the consequences of an abort. The basis tells a producer's transactions apart.
+func describeAbort(subject, where, more string, basis int64) consequence.List {
 	return consequence.List{{Kind: consequence.Deletes, Subject: subject, Of: "records", Count: consequence.Unknown, IsFinal: true, Basis: fmt.Sprint(basis),
 		Text: fmt.Sprintf("Consumers with read_committed never get the transaction's records in %s. %s This cannot be undone.", where, more)}}
 }
@@ -49,7 +49,7 @@ func AbortIDs(ctx context.Context, cl *kgo.Client, names []string, startedMs int
 		if t.State != "Ongoing" { // in the states Prepare…, the end is already decided
 			out = append(out, Aborted{ID: t.ID, ProducerID: t.ProducerID, State: t.State})
 		} else if dryRun {
-			list := discards(t.ID, human.Count(len(t.Partitions), "partition", "partitions"), "Its producer is fenced, and must be restarted.", t.StartedMs)
+			list := describeAbort(t.ID, human.Count(len(t.Partitions), "partition", "partitions"), "Its producer is fenced, and must be restarted.", t.StartedMs)
 			out = append(out, Aborted{ID: t.ID, ProducerID: t.ProducerID, DryRun: true, Consequences: list})
 		} else if aborted, err := Abort(ctx, cl, t.ID); err != nil {
 			all = append(all, failed(t.ID, err))
@@ -97,7 +97,7 @@ func AbortProducers(ctx context.Context, cl *kgo.Client, producers []int64, dryR
 			found = true
 			if dryRun {
 				where := h.TopicPartition.String()
-				list := discards(fmt.Sprint("producer ", id, " in ", where), where, "That holds even if it was committed in other partitions.", int64(h.StartOffset))
+				list := describeAbort(fmt.Sprint("producer ", id, " in ", where), where, "That holds even if it was committed in other partitions.", int64(h.StartOffset))
 				out = append(out, Aborted{ID: h.ID, ProducerID: id, Hanging: where, DryRun: true, Consequences: list})
 			} else if err := AbortHanging(ctx, cl, h); err != nil {
 				all = append(all, fmt.Errorf("producer %d: %w", id, admin.PartitionError(h.TopicPartition, err)))

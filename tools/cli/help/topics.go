@@ -31,12 +31,13 @@ or --execute. In a script these change nothing without it, and exit with status 
   topic delete, unless the topic can be undeleted for five minutes
   share skip, unless the queue has a dead-letter topic
   config set and unset, if the brokers can then delete records that they keep today
-At a terminal they print the consequences and ask, as does each other deletion of a
-topic, schema or user. After the yes they refuse if the consequences have become worse;
-a number of records that grows by itself may rise by a tenth. Without a yes within a
-minute, nothing is changed. A prompt for a password has the same limit.
+  share create, config set and unset, if a queue can then drop its unfinished jobs
+At a terminal they print the consequences and ask. After the yes they refuse if the
+consequences have become worse; producers may add a tenth to the records that are lost.
+Any other deletion of a topic, schema or user asks too, but only at a terminal.
+Without a yes within a minute, nothing is changed. A password prompt has the same limit.
 
-Counts of records include transaction markers, and records that compaction has removed.
+Except for the jobs of a queue, counts include transaction markers and compacted records.
 A command does not ask under xargs or timeout, or if its standard error is redirected.
 A script that gives it a terminal (docker exec -t, ssh -t), or runs in a console of
 Windows, needs --execute for each question. Kafka's scripts never ask.`,

@@ -383,7 +383,7 @@ func drainNotice(r *web.Request, d moves.Drain) templ.Component {
 				if templ_7745c5c3_Err != nil {
 					return templ_7745c5c3_Err
 				}
-				templ_7745c5c3_Err = templruntime.WriteString(templ_7745c5c3_Buffer, 17, ", but none is moving. A drain stops like this if it is cancelled, or if its command or console ends.</p>")
+				templ_7745c5c3_Err = templruntime.WriteString(templ_7745c5c3_Buffer, 17, ", but none is moving. That follows a cordon without a drain, and a drain that was cancelled or has lost its command or console.</p>")
 				if templ_7745c5c3_Err != nil {
 					return templ_7745c5c3_Err
 				}

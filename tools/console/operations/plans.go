@@ -1,6 +1,7 @@
 package operations
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -126,7 +127,10 @@ func planJob(r *web.Request, job moves.Job, c web.Command, button, next string) 
 		plan.Commands = []web.Command{c.Flag("throttle", throttleOf(r)).Switch("partial", chosen.partial).Switch("execute", true)}
 	}
 	if len(job.Drain) > 0 && plan.Commands != nil {
-		plan.Check = func(ctx context.Context, cl *kgo.Client) error { return job.CheckPreview(ctx, cl, p) }
+		plan.Check = func(ctx context.Context, cl *kgo.Client) error {
+			now, err := job.Consequences(ctx, cl)
+			return cmp.Or(err, now.CheckAgainst(p.Consequences))
+		}
 	}
 	return plan, nil
 }

@@ -71,7 +71,7 @@ func (n *newRecord) checkPlainText(r *web.Request, topic string) error {
 	case found == nil:
 		return nil
 	case found.err != nil:
-		return found.err
+		return errors.Join(found.err, fmt.Errorf("if the topic has no schema, choose %q", plainField.Label))
 	case isPlainKey && found.key != "":
 		return web.Invalid("The keys of this topic have the subject %s. Name it, or choose %q.", found.key, plainField.Label)
 	case isPlainValue && found.value != "":

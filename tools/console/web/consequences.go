@@ -36,7 +36,7 @@ func Previewed(r *Request, plan Plan, c Command, name string) (Plan, error) {
 		plan.Preview = templ.NopComponent
 	}
 	plan.Preview = templ.Join(Consequences(shown), plan.Preview)
-	if shown.IsFinal() || shown.Has(consequence.Reorders) {
+	if shown.NeedsConfirmation() {
 		plan.Destroys, plan.IsUndoable = name, false
 	}
 	return plan, nil

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/tools/admin"
 )
 
@@ -81,18 +82,14 @@ func (r *Request) PermittedTopics(op kmsg.ACLOperation, topics []string) []strin
 }
 
 // PermittedQueues is like PermittedTopics for queues.
-func (r *Request) PermittedQueues(op kmsg.ACLOperation, queues []string) []string {
+func (r *Request) PermittedQueues(op kmsg.ACLOperation, queues []string) (permitted []string) {
 	if len(queues) == 0 {
 		return nil
 	}
-	permitted := slices.Clone(queues)
-	resp, err := (&kmsg.ShareGroupDescribeRequest{GroupIDs: queues, IncludeAuthorizedOperations: true}).RequestWith(r.Context(), r.Client)
-	if err != nil {
-		return permitted
-	}
-	for _, g := range resp.Groups {
-		if g.ErrorCode == 0 && !operations(g.AuthorizedOperations).allow(op) {
-			permitted = without(permitted, g.GroupID)
+	access, _ := admin.OwnAccess(r.Context(), r.Client, extensions.AccessRequest{Type: kmsg.ACLResourceTypeGroup, Names: queues})
+	for i, name := range queues {
+		if access == nil || access.Unrestricted || access.Named[i].Has(op) {
+			permitted = append(permitted, name)
 		}
 	}
 	return permitted

@@ -1,0 +1,89 @@
+package preview
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/protocol/extensions"
+	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/tools/admin"
+	"github.com/gregorbroker/gregor/tools/admin/config"
+	"github.com/gregorbroker/gregor/tools/admin/consequence"
+	"github.com/gregorbroker/gregor/tools/admin/share"
+	"github.com/gregorbroker/gregor/tools/human"
+)
+
+// hiddenQueue is the name of a reader that stands for the queues which the user may not describe.
+const hiddenQueue = "a queue that you may not describe"
+
+// topicReaders are the queues of some topics.
+type topicReaders struct {
+	byTopic map[string][]share.Reader
+	err     error // why some may be missing
+}
+
+func readReaders(ctx context.Context, cl *kgo.Client, topics admin.Topics) topicReaders {
+	ctx, cancel := context.WithTimeout(ctx, offsetsTimeout)
+	defer cancel()
+	var wanted []ids.TopicID
+	names := map[ids.TopicID]string{}
+	for name, t := range topics {
+		wanted = append(wanted, t.TopicID)
+		names[t.TopicID] = name
+	}
+	hidden, _, unanswered := extensions.ListHiddenQueues.Send(ctx, cl.Request, wanted)
+	if unanswered != nil && admin.LacksRequest(ctx, cl, kmsg.DescribeCluster) { // before Kafka 2.8
+		unanswered = nil
+	}
+	all, err := share.AllReaders(ctx, cl)
+	for _, h := range hidden {
+		all = append(all, share.Reader{Group: hiddenQueue, Topic: names[h.ID], Unfinished: -1, IsHeld: true, MayBeOrdered: h.IsOrdered})
+	}
+	out := topicReaders{map[string][]share.Reader{}, cmp.Or(err, unanswered)}
+	for _, r := range all {
+		out.byTopic[r.Topic] = append(out.byTopic[r.Topic], r)
+	}
+	return out
+}
+
+// mayHoldJobs reports whether the default retention may keep unfinished jobs in a topic.
+func (t topicReaders) mayHoldJobs(topic string) bool {
+	return t.err != nil || slices.ContainsFunc(t.byTopic[topic], func(r share.Reader) bool { return r.IsHeld && r.Unfinished != 0 })
+}
+
+// sumJobs returns the unfinished jobs of the chosen readers, or consequence.Unknown.
+func sumJobs(readers []share.Reader, isChosen func(share.Reader) bool) (sum int64) {
+	for _, r := range readers {
+		switch {
+		case !isChosen(r):
+		case r.Unfinished < 0:
+			return consequence.Unknown
+		default:
+			sum += r.Unfinished
+		}
+	}
+	return sum
+}
+
+// describeGivenUp returns the consequence of a queue's new maximum age, or of the loss of its dead-letter topic.
+func describeGivenUp(c config.Comparison, t tightening, unfinished int64) consequence.Consequence {
+	d := consequence.Consequence{Kind: consequence.Skips, Subject: c.Name, Key: t.key, Of: "records", Count: unfinished, IsUpperBound: true, Grows: true}
+	letters, _ := edited{c}.newValue(letterTopicKey)
+	d.IsFinal = letters == "" && unfinished != 0
+	age := human.Duration(duration(t.limit))
+	switch {
+	case t.mechanism == byLosingLetters:
+		d.Text = fmt.Sprintf("The queue %s drops each job that is rejected, fails too often or grows too old, without a dead letter.", c.Name)
+	case letters == "":
+		d.Text = fmt.Sprintf("The queue %s drops the jobs that are older than %s, because it has no dead-letter topic.", c.Name, age)
+	default:
+		d.Text = fmt.Sprintf("The queue %s moves the jobs that are older than %s to its dead-letter topic %s.", c.Name, age, letters)
+	}
+	d.Text += fmt.Sprintf(" That can affect %s now.", d.Amount("unfinished job", "unfinished jobs"))
+	return d
+}
