@@ -130,14 +130,14 @@ func (c *Cursor) fail(err error, waits *Waits) {
 // List returns the log start or the high watermark of each partition, for logread.Start or logread.End. A cursor with an
 // error gets none.
 func List(ctx context.Context, cl *kgo.Client, cursors []*Cursor, waits *Waits, timestamp int64) map[*Cursor]int64 {
-	offsets := listByName(ctx, cl, cursors, waits, timestamp)
+	offsets := ListByName(ctx, cl, cursors, waits, timestamp)
 	// ListOffsets has only names, and the end of a topic that was created again would look like a log that has lost its records.
 	doubtful := withOtherID(ctx, cl, cursors)
 	for _, c := range doubtful {
 		c.Leaders.Forget()
 		delete(offsets, c)
 	}
-	maps.Copy(offsets, listByName(ctx, cl, doubtful, waits, timestamp))
+	maps.Copy(offsets, ListByName(ctx, cl, doubtful, waits, timestamp))
 	return offsets
 }
 
@@ -155,7 +155,8 @@ func withOtherID(ctx context.Context, cl *kgo.Client, cursors []*Cursor) []*Curs
 	return slices.DeleteFunc(cursors, func(c *Cursor) bool { return found[c.Leaders.Topic].TopicID == c.Leaders.ID })
 }
 
-func listByName(ctx context.Context, cl *kgo.Client, cursors []*Cursor, waits *Waits, timestamp int64) map[*Cursor]int64 {
+// ListByName is List without the check of the topics' ids, which takes another request.
+func ListByName(ctx context.Context, cl *kgo.Client, cursors []*Cursor, waits *Waits, timestamp int64) map[*Cursor]int64 {
 	offsets := make(map[*Cursor]int64, len(cursors))
 	isDone := func(c *Cursor) bool {
 		_, has := offsets[c]

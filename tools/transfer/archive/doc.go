@@ -8,7 +8,7 @@
 //	lists     the tree that names a topic's packs, so that a run stays small
 //	read      reads the batches of a topic, and checks its objects
 //	losses    notices records that the cluster has lost between two runs
-//	until     chooses the records before a time
+//	until     chooses the records before a time; until_transactions leaves out the transactions that this would split
 //	leases    lets running commands keep their objects
 //	prune     removes old runs, and the objects that no run needs
 //	protected lets a prune continue past objects that the store refuses to delete

@@ -66,6 +66,9 @@ func (p *Pack) Add(partition int32, at *Partition, v batch.View) {
 	if added.NewestMs >= 0 {
 		added.OldestMs = max(added.NewestMs, 1)
 	}
+	if v.IsTransactional() {
+		at.TransactionalEnd = int64(v.NextOffset())
+	}
 	p.data = append(p.data, v...)
 	p.extend(partition, at, int64(v.NextOffset()), added)
 }

@@ -52,7 +52,8 @@ type reading struct {
 
 var packBuffers = sync.Pool{New: func() any { return new([PackBytes]byte) }}
 
-// Read reads the offsets from Start to End of each partition. A batch that ends after End is cut there.
+// Read reads the offsets from Start to End of each partition. A batch that ends after End is cut there. Empty batches
+// replace those of Partition.LeftOut.
 func (s *Store) Read(ctx context.Context, t *Topic, v Visitor) error {
 	r := &reading{Visitor: v, store: s, topic: t}
 	for _, p := range t.Partitions {
@@ -199,6 +200,9 @@ func (r *reading) handleChunk(c Chunk, key string, data []byte) error {
 			if v, err = v.Before(ids.Offset(end), maxRecordsBytes); err != nil {
 				return fmt.Errorf("%s: %w: %v", key, ErrDamaged, err)
 			}
+		}
+		if r.topic.Partitions[c.Partition].leavesOut(v) {
+			v = batch.Empty(v.BaseOffset(), v.NextOffset(), 0, batch.HeaderSize)
 		}
 		*next = int64(v.NextOffset())
 		return r.Batch(c.Partition, v)

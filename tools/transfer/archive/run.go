@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -37,6 +38,10 @@ type Run struct {
 	Lacks      []string `json:"lacks"`
 	GroupLacks []string `json:"groupLacks"`
 	Losses     []Loss   `json:"losses,omitempty"`
+	// SplitTransactions says why the run may contain only a part of a transaction.
+	SplitTransactions string `json:"splitTransactions,omitempty"`
+	// EpochProducers has the sorted ids of the producers whose commits the run has seen to end their epochs (KIP-890).
+	EpochProducers []int64 `json:"epochProducers,omitempty"`
 }
 
 // Credential is a user's password for one SCRAM mechanism. It must not be printed.
@@ -122,8 +127,35 @@ type Partition struct {
 	// Gap is the number of offsets before Start that were deleted during the run, before it could copy them.
 	Gap   int64  `json:"gap,omitempty"`
 	Lacks string `json:"lacks,omitempty"` // why the run has not reached the log end
+	// TransactionalEnd is the offset after the last saved batch of a transaction.
+	TransactionalEnd int64 `json:"transactionalEnd,omitempty"`
+	// LeftOut has the transactions that may be incomplete in this run. The chunks contain their records for the next run.
+	LeftOut []LeftOut `json:"leftOut,omitempty"`
 
 	Segments []segment `json:"segments,omitempty"` // only in format 1
+}
+
+// LeftOut is the transactional records of one producer in a partition, from an offset on. They are read as empty batches.
+type LeftOut struct {
+	Producer int64 `json:"producer"`
+	From     int64 `json:"from"`
+	Records  int64 `json:"records"`
+}
+
+// AddLeftOut adds records to the list of a partition. Those of one producer must be added in the order of their offsets.
+func AddLeftOut(list []LeftOut, more LeftOut) []LeftOut {
+	i := slices.IndexFunc(list, func(l LeftOut) bool { return l.Producer == more.Producer })
+	if i < 0 {
+		return append(list, more)
+	}
+	list[i].Records += more.Records
+	return list
+}
+
+func (p *Partition) leavesOut(v batch.View) bool {
+	return v.IsTransactional() && slices.ContainsFunc(p.LeftOut, func(l LeftOut) bool {
+		return l.Producer == v.ProducerID() && l.From <= int64(v.BaseOffset())
+	})
 }
 
 // ID is a UUID that JSON has as text.

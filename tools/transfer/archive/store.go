@@ -174,6 +174,9 @@ func (t *Topic) Fingerprint() []byte {
 		if p.Copy > 0 {
 			fmt.Fprintln(sum, p.Copy, p.LastEpoch, p.LastCRC)
 		}
+		for _, l := range p.LeftOut {
+			fmt.Fprintln(sum, l.Producer, l.From)
+		}
 	}
 	return sum.Sum(nil)[:8]
 }

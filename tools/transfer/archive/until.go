@@ -26,6 +26,8 @@ type Selection struct {
 	EndsEarly bool
 	// GroupsStartOver is set if no run has the offsets that its groups had before the chosen time.
 	GroupsStartOver bool
+
+	transactions *Topic // the records that CutTransactions examines, or nil
 }
 
 // Select returns some topics of a run as they were saved. No names mean all.
@@ -73,6 +75,7 @@ func (s *Store) Until(ctx context.Context, runs []string, at time.Time, names []
 		}
 		base = cmp.Or(base, r)
 		base.addNewGroups(r)
+		base.addTransactions(r)
 		for _, selected := range r.Select(names) {
 			if spans[selected.Name] == nil && (!hasLater || len(names) > 0) {
 				spans[selected.Name] = &span{}
@@ -268,6 +271,7 @@ func (s *Store) selectUntil(ctx context.Context, sp *span, at time.Time, hasEarl
 	if sp.byTimestamps { // no run is before the time
 		earlier, first = &Topic{}, before
 	}
+	selected.transactions = selected.newTransactions(earlier, after)
 	selected.Doubt = errors.Join(selected.Doubt, doubtAboutStarts(earlier, first, ends, hasEarlierRun))
 	if sp.isCutShort {
 		selected.Doubt = errors.Join(selected.Doubt, sp.doubtAboutEnds(ends))
@@ -412,6 +416,7 @@ func join(before, after *Topic, ends []int64, hasEarlierOffsets bool) *Selection
 			}
 			b.Start = max(b.Start, a.End)
 			b.End = max(b.End, b.Start)
+			a.LeftOut = b.LeftOut // the later run has completed the transactions of the earlier one
 			*p = *b
 			p.Start, p.Gap = a.Start, a.Gap
 		}

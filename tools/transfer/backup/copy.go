@@ -35,8 +35,8 @@ type topicCopy struct {
 	isChecked      bool    // the objects of earlier runs
 	firstNew       []int64 // the offset of each partition from which the run counts records as new
 
-	cursors []*transfer.Cursor // of this round, by partition; none if the topic is not chosen
-	starts  []int64            // of the logs, when the round began
+	cursors []*transfer.Cursor // of this round, by partition; none if the topic is not chosen; a completion keeps only some
+	starts  []int64            // of the logs, when the round or the completion began
 	// isUrgent is set if records of the topic have been deleted before they could be copied.
 	isUrgent bool
 	// mustRenew is a reason why the saved records cannot be continued.
@@ -80,18 +80,16 @@ func (j *job) noteError(t *topicCopy, c *transfer.Cursor) {
 
 // copyTopics copies the new records of a round.
 func (j *job) copyTopics(ctx context.Context) error {
-	var schemas, others []*topicCopy
-	for _, t := range j.topics {
-		if t.Name == ids.SchemasTopic {
-			schemas = append(schemas, t)
-		} else if t.isChosen {
-			others = append(others, t)
-		}
-	}
+	others := slices.DeleteFunc(slices.Clone(j.topics), func(t *topicCopy) bool { return !t.isChosen || t.Name == ids.SchemasTopic })
 	if err := j.continueTopics(ctx, others); err != nil {
 		return err
 	}
-	// The schemas are last, and get a new end, so that the run has the schema of every record.
+	return j.copySchemas(ctx)
+}
+
+// copySchemas follows the other topics, and takes a new end, so that the run has the schema of every record.
+func (j *job) copySchemas(ctx context.Context) error {
+	schemas := slices.DeleteFunc(slices.Clone(j.topics), func(t *topicCopy) bool { return t.Name != ids.SchemasTopic })
 	for _, t := range schemas {
 		for c, end := range transfer.List(ctx, j.cl, t.cursors, &j.waits, logread.End) {
 			c.End = end
@@ -184,8 +182,8 @@ func (j *job) divide(t *topicCopy) []*portion {
 	if saved := t.Summary(); saved.Records > 0 {
 		recordBytes = saved.Bytes / saved.Records
 	}
-	for i, c := range t.cursors {
-		newRecords += max(c.End-t.Partitions[i].End, 0)
+	for _, c := range t.cursors {
+		newRecords += max(c.End-t.Partitions[c.Partition].End, 0)
 	}
 	packs := int(min(float64(newRecords)*float64(recordBytes)/archive.PackBytes+1, parallelPortions))
 	portions := make([]*portion, min(packs, len(t.cursors)))
@@ -195,7 +193,7 @@ func (j *job) divide(t *topicCopy) []*portion {
 	for i, c := range t.cursors {
 		s := portions[i%len(portions)]
 		s.cursors = append(s.cursors, c)
-		s.position(c, t.Partitions[i], t.starts[i])
+		s.position(c, t.Partitions[c.Partition], t.starts[c.Partition])
 	}
 	return portions
 }

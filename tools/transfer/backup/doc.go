@@ -6,6 +6,7 @@
 //	groups     reads the offsets and settings of groups and queues
 //	copy       copies the topics, several at a time
 //	portion    copies some partitions of a topic into packs
+//	boundary   decides which transactions a run contains; transactions copies their rest after the rounds
 //	registry   saves the schemas of a registry that shows no topic
 //	renew      decides when a topic is copied whole again
 //	list, status, verify   read an archive, and need no cluster

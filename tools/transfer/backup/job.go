@@ -44,14 +44,19 @@ type job struct {
 	topics    []*topicCopy          // that the cluster has, sorted by name
 	schemas   *archive.Topic        // made from the registry's answers, or nil
 	madeUpIDs map[string]archive.ID // by name, for a cluster without topic ids
+	// completion is set while the rest of the transactions is copied.
+	completion *completion
 
 	mu      sync.Mutex // guards the rest, the logs of all topics, what the run lacks, and calls of Notice
 	known   map[archive.ID]*topicCopy
 	results map[string]*Result
+	// transactions needs the lock only while records are copied.
+	transactions transactions
 }
 
 func newJob(o Options, cl *kgo.Client, store *archive.Store) *job {
 	j := &job{Options: o, cl: cl, store: store, known: map[archive.ID]*topicCopy{}, results: map[string]*Result{}}
+	j.transactions.producers = map[int64]*producerParts{}
 	j.waits.Full, j.free = o.Wait, make(chan *archive.Pack, packsInMemory)
 	for range packsInMemory {
 		j.free <- &archive.Pack{}
@@ -114,24 +119,32 @@ func (j *job) begin(ctx context.Context) (err error) {
 		if t.ID.IsMadeUp() {
 			j.madeUpIDs[t.Name] = t.ID
 		}
-		j.known[t.ID] = &topicCopy{Topic: &archive.Topic{Name: t.Name, ID: t.ID, Logs: t.Clone()}}
+		logs := t.Clone()
+		for i := range logs.Partitions {
+			logs.Partitions[i].LeftOut = nil // these transactions were committed before this run, which copies their rest
+		}
+		j.known[t.ID] = &topicCopy{Topic: &archive.Topic{Name: t.Name, ID: t.ID, Logs: logs}}
 	}
 	return nil
 }
 
 // copyInRounds repeats the offsets and the ends while records are deleted before they are copied. An application that
 // deletes what it has processed may have written the results after the ends of the previous round. Each round has less to
-// copy than the one before it.
+// copy than the one before it. A round is also repeated if its transactions could not be completed.
 func (j *job) copyInRounds(ctx context.Context) error {
 	if err := j.describe(ctx); err != nil {
 		return j.Cluster.Error(err)
 	}
-	for round := 1; ; round++ {
+	for round, completions := 1, 0; ; round++ {
 		if err := j.copyTopics(ctx); err != nil {
 			return err
 		}
 		if round == maxRounds || !slices.ContainsFunc(j.topics, (*topicCopy).hasGap) {
-			return nil
+			mayRepeat, err := j.completeTransactions(ctx)
+			completions++
+			if err != nil || !mayRepeat || round == maxRounds || completions == maxCompletions {
+				return err
+			}
 		}
 		if err := j.beginRound(ctx); err != nil {
 			return j.Cluster.Error(err)
@@ -174,6 +187,9 @@ func (j *job) finish(ctx context.Context) error {
 	}
 	if err != nil {
 		return fmt.Errorf("%s: %w; repeat the command", j.store, err)
+	}
+	if j.run.SplitTransactions != "" {
+		j.notice("A transaction may be saved in part: %s.", j.run.SplitTransactions)
 	}
 	slices.SortStableFunc(losses, func(a, b archive.Loss) int { return cmp.Compare(b.Records, a.Records) })
 	for _, l := range losses[:min(len(losses), shownLosses)] {

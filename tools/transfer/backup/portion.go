@@ -53,7 +53,7 @@ func (s *portion) copy(ctx context.Context, reader *transfer.Reader) {
 		reader.Read(ctx, pending, func(c *transfer.Cursor, f continuity.Decision) error { return s.add(ctx, c, f) })
 		s.flush(ctx)
 		s.upload.Wait()
-		if ctx.Err() != nil {
+		if ctx.Err() != nil || s.completion != nil { // a completion restarts no partition, and handles the errors itself
 			return
 		}
 		pending = slices.DeleteFunc(slices.Clone(pending), func(c *transfer.Cursor) bool { return attempt == maxAttempts || !s.needsNewStart(c) })
@@ -67,7 +67,12 @@ func (s *portion) copy(ctx context.Context, reader *transfer.Reader) {
 func (s *portion) needsNewStart(c *transfer.Cursor) bool {
 	// A leader change can bring back records that the former leader has deleted.
 	startsEarlier := c.Err == nil && s.topic.starts[c.Partition] < s.at[c.Partition].Start-s.at[c.Partition].Gap
-	return startsEarlier || errors.Is(c.Err, continuity.ErrDiverged) || errors.Is(c.Err, kerr.OffsetOutOfRange)
+	return startsEarlier || mustStartAgain(c)
+}
+
+// mustStartAgain reports whether the log no longer continues the saved records.
+func mustStartAgain(c *transfer.Cursor) bool {
+	return errors.Is(c.Err, continuity.ErrDiverged) || errors.Is(c.Err, kerr.OffsetOutOfRange)
 }
 
 // startAgain finds out why partitions cannot be continued, and moves their cursors.
@@ -154,7 +159,21 @@ func (s *portion) add(ctx context.Context, c *transfer.Cursor, f continuity.Deci
 	s.pack.Skip(c.Partition, at, f.Next)
 	at.LastEpoch, at.LastCRC, at.Compacted = f.LastEpoch, f.LastCRC, max(at.Compacted, f.Compacted)
 	s.readBytes += int64(f.Bytes)
+	s.followTransactions(logID{s.topic.ID, c.Partition, at.Copy}, f)
 	return nil
+}
+
+func (s *portion) followTransactions(log logID, f continuity.Decision) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, b := range f.Batches {
+		if b.IsTransactional() {
+			s.transactions.add(log, b)
+		}
+	}
+	if s.completion != nil && f.LostRecords {
+		s.completion.wasCompacted = true
+	}
 }
 
 // flush starts the upload of the pack, after the previous one has ended.

@@ -309,6 +309,7 @@ func (r *restorer) summarize() error {
 			r.noteChanges(t)
 		}
 	}
+	r.noteTransactions()
 	r.noteTranslations()
 	return errors.Join(errs...)
 }

@@ -120,9 +120,14 @@ func (r *restorer) chooseUntil(ctx context.Context, names []string) ([]*archive.
 		return nil, fmt.Errorf("it has no records before %s, and its oldest run began at %s; check the time and its zone",
 			r.untilString(), saved.Time.Format(time.RFC3339))
 	}
+	if !r.OffsetsOnly {
+		if err := r.store.CutTransactions(ctx, saved, selected); err != nil {
+			return nil, err
+		}
+	}
 	r.run = saved
 	r.note("These are the records before %s in the cluster %s. Offsets and settings are those of run %s.", r.untilString(), saved.Cluster, saved.Name)
-	r.note("Each partition ends before its first record with a later timestamp, so a transaction may be there in part.")
+	r.note("Each partition ends before its first record with a later timestamp.")
 	if early := earlyTopics(selected); r.Replace && len(early) > 0 {
 		return nil, fmt.Errorf("no run has saved %s after %s; run gregor backup first, because --replace would delete the records since the last run",
 			early, r.untilString())
