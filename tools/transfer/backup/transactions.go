@@ -178,7 +178,7 @@ func cursorsOf(topics []*topicCopy) (all []*transfer.Cursor) {
 // markLeftOut stores the boundaries in the partitions.
 func (c *completion) markLeftOut() {
 	leftOut, undecided := c.transactions.cut()
-	if len(undecided) > 0 {
+	if len(undecided) > 0 && c.obstacle == nil {
 		c.obstacle = fmt.Errorf("the producer %d commits too often for a client without KIP-890", undecided[0])
 	}
 	if c.wasCompacted && len(leftOut) > 0 { // a record that is left out may have replaced the only saved value of its key
