@@ -206,3 +206,13 @@ func TestPreviewIsOutdatedOnlyByWorseConsequences(t *testing.T) {
 		after("share reset q --offsets t:0=10", func() { c.must("share reset q --to 20 --execute") }, true)
 	})
 }
+
+func TestResetIncludesThePartitionsWithoutAnOffset(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		c := startPreviews(t, rig.Options{})
+		c.must("topic create t other --partitions 3")
+		c.must("group reset g t --partition 1 --to earliest --execute")
+		c.says("admin", "group reset g --shift 1", `g: 1 partition would be reset`)
+		c.says("admin", "group reset g --to earliest", `g: 3 partitions would be reset`)
+	})
+}

@@ -32,7 +32,8 @@ func newGroupResetCommand(o *Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "reset GROUP [TOPIC...] --to POSITION", Short: "Reset a group's offsets, to replay or skip records",
 		Long: `Prints new offsets for a group without members, and commits them if --execute is given. Without
-topics it resets all partitions that have a committed offset. With topics the group may be new.
+topics it resets all partitions of the topics in which the group has an offset; a shift moves only
+those offsets. With topics the group may be new.
 An offset before the start of a log becomes the start, and a shift also stops at the end.
 A partition with an error keeps its offset, and the others are reset. The exit code is then 1;
 repeat a --shift only for the partitions that have failed.
@@ -74,7 +75,7 @@ without state, if its local state directories are deleted too.`,
 }
 
 func (f *groupResetFlags) target(cmd *cobra.Command, args []string) (t group.Target, err error) {
-	t.OnlySources = true
+	t.OnlySources, t.WholeTopics = true, true
 	shifts := cmd.Flags().Changed("shift")
 	hasOtherTarget := shifts || cmd.Flags().Changed("to") || len(args) > 1 || len(f.partitions) > 0
 	switch {

@@ -42,6 +42,9 @@ type Target struct {
 	// OnlySources limits a reset of a streams group without Topics to its source topics. The records of its repartition
 	// topics would otherwise be processed twice.
 	OnlySources bool
+	// WholeTopics lets no Topics stand for all partitions of the topics with a committed offset, unless Shift is set.
+	// A partition without an offset would otherwise begin at auto.offset.reset instead of the position.
+	WholeTopics bool
 }
 
 // Reset is a plan for new offsets, and the result of gregor group reset. Its JSON names must not change, because
@@ -101,6 +104,12 @@ func PlanReset(ctx context.Context, cl *kgo.Client, name string, t Target) (*Res
 			for topic := range sources {
 				t.Topics.Add(topic)
 			}
+		}
+	}
+	if t.WholeTopics && t.Offsets == nil && len(t.Topics) == 0 && t.Shift == nil {
+		t.Topics = kadm.TopicsSet{}
+		for tp := range committed.offsets {
+			t.Topics.Add(tp.Topic)
 		}
 	}
 	offsets, err := t.NewOffsets(ctx, cl, committed.offsets)
