@@ -75,7 +75,7 @@ func (s *services) hiddenQueues(client *authz.Client, wanted []ids.TopicID) []ex
 		isAnswered[id] = true
 		hasHidden, isOrdered := false, false
 		for group := range queues[id] {
-			if !mayDescribe(s.authorizer, client, kmsg.ACLResourceTypeGroup, group) {
+			if !s.showsSettings(client, group) {
 				order := img.Configs.Of(image.Resource{Type: image.GroupResource, Name: group})[prop.GregorShareOrder.Name()]
 				hasHidden = true
 				isOrdered = isOrdered || cmp.Or(strings.TrimSpace(order), "none") != "none"
@@ -86,4 +86,9 @@ func (s *services) hiddenQueues(client *authz.Client, wanted []ids.TopicID) []ex
 		}
 	}
 	return out
+}
+
+func (s *services) showsSettings(client *authz.Client, group string) bool {
+	return mayDescribe(s.authorizer, client, kmsg.ACLResourceTypeGroup, group) &&
+		(s.authorizer == nil || s.authorizer.Rules().Allows(client, kmsg.ACLOperationDescribeConfigs, kmsg.ACLResourceTypeGroup, group))
 }

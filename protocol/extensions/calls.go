@@ -50,11 +50,11 @@ var (
 		Name: "last-uses", Carrier: kmsg.DescribeCluster,
 		Without: "commands say that the broker's clients are missing, and list none of its topics as unused",
 	})
-	// ListHiddenQueues asks a broker which topics are read by queues that the client may not describe. The answer has only
-	// the topics that the client may describe, and may lack a queue of the last minute.
+	// ListHiddenQueues asks a broker which topics are read by queues whose settings the client may not read. The answer
+	// has only the topics that the client may describe, and may lack a queue of the last minute.
 	ListHiddenQueues = declare(inTags(askHiddenQueuesTag, hiddenQueuesTag), Declaration{
 		Name: "hidden-queues", Carrier: kmsg.DescribeCluster,
-		Without: "a preview knows only the queues that its user may describe",
+		Without: "a preview says that it has not checked such queues",
 	})
 	// GetTopicRoles asks a broker for what the cluster needs some topics. The answer has only the topics that the client
 	// may describe.

@@ -26,7 +26,7 @@ type TopicRole struct {
 	Group string `json:"group,omitempty"`
 }
 
-// HiddenQueues stands for all queues that read a topic, and that the client may not describe.
+// HiddenQueues stands for all queues that read a topic, and whose settings the client may not read.
 type HiddenQueues struct {
 	ID        ids.TopicID `json:"id"`
 	IsOrdered bool        `json:"ordered,omitempty"` // at least one has an order

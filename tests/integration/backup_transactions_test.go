@@ -307,3 +307,27 @@ func TestBackupSplitsNoTransaction(t *testing.T) {
 		})
 	}
 }
+
+func TestRestoreSaysThatDifferentRunsMaySplitATransaction(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		c := startBackedUp(t, t.TempDir(), withTopics(withTopicT(), "other"))
+		cl := c.transactional("x", nil)
+		target := startBackedUp(t, c.folder, rig.Options{})
+		restoreAfter := func(backup string) string {
+			c.Must(cl.BeginTransaction())
+			c.writeTo(cl, "a", "t", "other")
+			c.Must(cl.EndTransaction(c.Ctx, kgo.TryCommit))
+			time.Sleep(time.Second)
+			c.run(backup, 0, `saved`)
+			plan, err := target.try(c.Ctx, "restore t other")
+			c.Must(err)
+			return plan
+		}
+		if plan := restoreAfter("backup --execute"); strings.Contains(plan, "in part") {
+			t.Errorf("one run has saved both topics:\n%s", plan)
+		}
+		if plan := restoreAfter("backup t --execute"); !strings.Contains(plan, "in part: different runs") {
+			t.Errorf("two runs have saved the topics:\n%s", plan)
+		}
+	})
+}

@@ -205,7 +205,6 @@ func TestSkippedChecksAreNamed(t *testing.T) {
 	s.command("acl allow User:ci alter --cluster")
 	s.command("share create hidden jobs")
 	s.expectOf("ci", cli.ClusterCommand(), "wait", "not checked whether long jobs run in hidden")
-	s.expectOf("ci", cli.TopicCommand(), "add-partitions jobs --to 3", "can break the order of ordered")
 	s.expectOf("ci", cli.ShareCommand(), "create own jobs --dead-letter-topic own --dry-run", "the limit of jobs is not known")
 	s.expectOf("ci", cli.ShareCommand(), "create own jobs --dead-letter-topic own --scheduled", "not checked whether jobs keeps")
 	s.expectOf("ci", cli.ACLCommand(), "deny Role:eve read --topic jobs", "not checked whether Role:eve matches")

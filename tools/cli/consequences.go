@@ -90,9 +90,10 @@ func (p previewed[T]) confirm(ctx context.Context, cmd *cobra.Command, cl *kgo.C
 }
 
 func (p previewed[T]) requireConsent(cmd *cobra.Command, shown consequence.List, isFinal bool) error {
-	if p.checkFlags != nil && !command.Asks(cmd) {
-		if err := p.checkFlags(shown); err != nil || !isFinal {
-			return err
+	if p.checkFlags != nil {
+		missing := p.checkFlags(shown)
+		if missing == nil && !isFinal || missing != nil && !command.Asks(cmd) {
+			return missing
 		}
 	}
 	return command.Require(cmd, p.question)

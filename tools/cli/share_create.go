@@ -130,28 +130,33 @@ func newShareCreateCommand(o *Options) *cobra.Command {
 	return command.Acts(cmd)
 }
 
-// createQueue first asks for a confirmation if the settings let an existing queue drop jobs.
+// createQueue first asks for a confirmation if the settings let the queue drop jobs.
 func createQueue(ctx context.Context, cmd *cobra.Command, o *Options, cl *kgo.Client, name string, c *share.Creation) ([]*share.Created, error) {
-	edit := config.Edit{Kind: kmsg.ConfigResourceTypeGroupConfig, Name: name, Set: maps.Clone(c.Set)}
-	losses := func(ctx context.Context, cl *kgo.Client, _ bool) ([]consequence.List, error) {
-		list := preview.Deletions(ctx, cl, []config.Edit{edit})[0]
-		return []consequence.List{slices.DeleteFunc(list, func(c consequence.Consequence) bool { return c.Count == 0 })}, nil
-	}
-	change := previewed[consequence.List]{question: "Change the queue " + name + "?", asksOnlyIfFinal: true, run: losses,
-		consequences: func(list consequence.List) consequence.List { return list }}
-	if !c.DryRun && !command.Executes(cmd) {
-		if err := change.confirm(ctx, cmd, cl); err != nil {
-			return nil, err
+	run := func(ctx context.Context, cl *kgo.Client, dryRun bool) ([]*share.Created, error) {
+		attempt := c
+		if dryRun && !c.DryRun { // a run adds defaults and warnings to its Creation
+			attempt = new(*c)
+			attempt.Set, attempt.DryRun = maps.Clone(c.Set), true
 		}
-	}
-	created, err := forEachName([]string{name}, share.Named(c.Run))(ctx, cl)
-	if c.DryRun && len(created) > 0 {
-		_, created[0].Consequences, _ = change.preview(ctx, cl)
-		if !o.JSON() {
-			printConsequences(cmd, created[0].Consequences)
+		created, err := forEachName([]string{name}, share.Named(attempt.Run))(ctx, cl)
+		if dryRun && len(created) > 0 {
+			var addedJobs int64
+			for _, s := range created[0].Started {
+				addedJobs += s.End - s.Start
+			}
+			edit := config.Edit{Kind: kmsg.ConfigResourceTypeGroupConfig, Name: name, Set: attempt.Set}
+			created[0].Consequences = preview.QueueEdit(ctx, cl, edit, addedJobs)
 		}
+		return created, err
 	}
-	return created, err
+	_, setsAge := c.Set[share.SettingFlags["max-age"]]
+	letters, setsLetters := c.Set[share.LetterTopicKey]
+	if !setsAge && (!setsLetters || letters != "") {
+		return forEachName([]string{name}, share.Named(c.Run))(ctx, cl)
+	}
+	change := previewed[*share.Created]{question: "Give the queue " + name + " these settings?", asksOnlyIfFinal: true, run: run,
+		consequences: func(c *share.Created) consequence.List { return c.Consequences }}
+	return change.guarded(cmd, o)(ctx, cl)
 }
 
 // queueSettingsOf returns the settings whose flags were given.

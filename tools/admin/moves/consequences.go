@@ -47,7 +47,7 @@ func (j *Job) describeCordon(ctx context.Context, s *Session, v *Survey) consequ
 	}
 	c := consequence.Consequence{Kind: consequence.Blocks, Subject: human.Join(cordoned, ", "), Of: "brokers", Count: int64(len(cordoned)),
 		Basis: fmt.Sprint(left, " ", chosen > left, blocked)}
-	c.Text = fmt.Sprintf("Only %s left for new partitions, until 'gregor logdir uncordon' undoes the cordon. ", human.Count(left, "broker is", "brokers are"))
+	c.Text = fmt.Sprintf("New partitions can use %s, until 'gregor logdir uncordon' undoes the cordon. ", human.Count(left, "broker", "brokers"))
 	switch {
 	case left == 0:
 		c.Text += "Topics can no longer be created."

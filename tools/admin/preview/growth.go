@@ -40,7 +40,7 @@ func Growth(ctx context.Context, cl *kgo.Client, names ...string) map[string]con
 }
 
 func (t topicReaders) describeReordering(topic string) consequence.List {
-	isOrdered := func(r share.Reader) bool { return r.MayBeOrdered }
+	isOrdered := func(r share.Reader) bool { return r.IsOrdered }
 	var queues []string
 	for _, r := range t.byTopic[topic] {
 		if isOrdered(r) {
@@ -52,10 +52,13 @@ func (t topicReaders) describeReordering(topic string) consequence.List {
 	case len(queues) > 0:
 		jobs := consequence.Consequence{Count: sumJobs(t.byTopic[topic], isOrdered)}
 		c.Text = fmt.Sprintf("New partitions of %s can break the order of %s: a new record overtakes the unfinished ones of its key in the old partition. "+
-			"That concerns %s now. First pause the producers, and let the workers finish.", topic, human.Some(queues), jobs.Amount("unfinished job", "unfinished jobs"))
+			"It is safe while the producers pause and no job is unfinished. The queues have %s now.", topic, human.Some(queues), jobs.Amount("unfinished job", "unfinished jobs"))
 	case t.err != nil:
 		c.Count = consequence.Unknown
 		c.Text = fmt.Sprintf("New partitions of %s can break the order of a queue, and not all queues can be read: %v", topic, t.err)
+	case t.omitsHidden:
+		return consequence.List{consequence.Noted(topic, "The broker is too old to say whether a queue whose settings you may not read "+
+			"has an order, which new partitions break.")}
 	default:
 		return nil
 	}

@@ -18,13 +18,15 @@ import (
 	"github.com/gregorbroker/gregor/tools/human"
 )
 
-// hiddenQueue is the name of a reader that stands for the queues which the user may not describe.
-const hiddenQueue = "a queue that you may not describe"
+// hiddenQueue is the name of a reader that stands for the queues whose settings the user may not read.
+const hiddenQueue = "a queue whose settings you may not read"
 
 // topicReaders are the queues of some topics.
 type topicReaders struct {
 	byTopic map[string][]share.Reader
 	err     error // why some may be missing
+	// omitsHidden means that the broker does not report hidden queues, and that there may be some.
+	omitsHidden bool
 }
 
 func readReaders(ctx context.Context, cl *kgo.Client, topics admin.Topics) topicReaders {
@@ -36,15 +38,19 @@ func readReaders(ctx context.Context, cl *kgo.Client, topics admin.Topics) topic
 		wanted = append(wanted, t.TopicID)
 		names[t.TopicID] = name
 	}
-	hidden, _, unanswered := extensions.ListHiddenQueues.Send(ctx, cl.Request, wanted)
+	hidden, knowsCall, unanswered := extensions.ListHiddenQueues.Send(ctx, cl.Request, wanted)
 	if unanswered != nil && admin.LacksRequest(ctx, cl, kmsg.DescribeCluster) { // before Kafka 2.8
 		unanswered = nil
 	}
 	all, err := share.AllReaders(ctx, cl)
 	for _, h := range hidden {
-		all = append(all, share.Reader{Group: hiddenQueue, Topic: names[h.ID], Unfinished: -1, IsHeld: true, MayBeOrdered: h.IsOrdered})
+		all = append(all, share.Reader{Group: hiddenQueue, Topic: names[h.ID], Unfinished: -1, IsHeld: true, IsOrdered: h.IsOrdered})
 	}
-	out := topicReaders{map[string][]share.Reader{}, cmp.Or(err, unanswered)}
+	out := topicReaders{byTopic: map[string][]share.Reader{}, err: cmp.Or(err, unanswered)}
+	if !knowsCall { // only gregor has queues, and only gregor tells a user's rights
+		access, _ := admin.OwnAccess(ctx, cl, extensions.AccessRequest{})
+		out.omitsHidden = access != nil && !access.Unrestricted
+	}
 	for _, r := range all {
 		out.byTopic[r.Topic] = append(out.byTopic[r.Topic], r)
 	}
@@ -53,7 +59,7 @@ func readReaders(ctx context.Context, cl *kgo.Client, topics admin.Topics) topic
 
 // mayHoldJobs reports whether the default retention may keep unfinished jobs in a topic.
 func (t topicReaders) mayHoldJobs(topic string) bool {
-	return t.err != nil || slices.ContainsFunc(t.byTopic[topic], func(r share.Reader) bool { return r.IsHeld && r.Unfinished != 0 })
+	return t.err != nil || t.omitsHidden || slices.ContainsFunc(t.byTopic[topic], func(r share.Reader) bool { return r.IsHeld && r.Unfinished != 0 })
 }
 
 // sumJobs returns the unfinished jobs of the chosen readers, or consequence.Unknown.
@@ -68,6 +74,21 @@ func sumJobs(readers []share.Reader, isChosen func(share.Reader) bool) (sum int6
 		}
 	}
 	return sum
+}
+
+// QueueEdit returns the jobs that an edit lets a queue give up. The same change adds addedJobs to the queue's backlog.
+func QueueEdit(ctx context.Context, cl *kgo.Client, edit config.Edit, addedJobs int64) (list consequence.List) {
+	c := config.Compare(ctx, cl, []config.Edit{edit})[0]
+	for _, t := range tightenings(c) {
+		readers, err := share.Readers(ctx, cl, []string{edit.Name})
+		jobs := sumJobs(readers, func(share.Reader) bool { return true })
+		if err != nil || jobs == consequence.Unknown {
+			list = append(list, describeGivenUp(c, t, consequence.Unknown))
+		} else if jobs+addedJobs > 0 {
+			list = append(list, describeGivenUp(c, t, jobs+addedJobs))
+		}
+	}
+	return list
 }
 
 // describeGivenUp returns the consequence of a queue's new maximum age, or of the loss of its dead-letter topic.

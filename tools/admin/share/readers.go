@@ -22,7 +22,7 @@ type Reader struct {
 	Group, Topic string
 	Unfinished   int64 // jobs, including scheduled ones; -1 if the number is not known
 	IsHeld       bool  // the default retention keeps these jobs
-	MayBeOrdered bool  // it has an order, or the user may not read its settings
+	IsOrdered    bool  // false if the user may not read its settings
 }
 
 // AllReaders returns the Readers of all share groups that the user may describe. After an error, some are missing.
@@ -44,10 +44,12 @@ func Readers(ctx context.Context, cl *kgo.Client, names []string) (out []Reader,
 	for some := range slices.Chunk(names, config.ResourcesPerRequest) {
 		settings, failed := config.Ask(ctx, cl, kmsg.ConfigResourceTypeGroupConfig, some, key)
 		err = cmp.Or(err, failed)
-		isUnordered := map[string]bool{}
+		isOrdered := map[string]bool{}
 		for _, s := range settings {
-			order := strings.TrimSpace(config.Values(&s)[key])
-			isUnordered[s.ResourceName] = s.ErrorCode == 0 && (order == "" || order == "none")
+			isOrdered[s.ResourceName] = cmp.Or(strings.TrimSpace(config.Values(&s)[key]), "none") != "none"
+			if s.ErrorCode != kerr.GroupAuthorizationFailed.Code {
+				err = cmp.Or(err, kerr.ErrorForCode(s.ErrorCode))
+			}
 		}
 		offsets := AskOutlooks(ctx, cl, some...)
 		for _, name := range some {
@@ -55,7 +57,7 @@ func Readers(ctx context.Context, cl *kgo.Client, names []string) (out []Reader,
 				err = cmp.Or(err, offsets[name].Err)
 			}
 			for _, t := range offsets[name].Topics {
-				r := Reader{Group: name, Topic: t.Topic, MayBeOrdered: !isUnordered[name]}
+				r := Reader{Group: name, Topic: t.Topic, IsOrdered: isOrdered[name]}
 				r.count(t.Partitions)
 				out = append(out, r)
 			}

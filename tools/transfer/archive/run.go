@@ -38,6 +38,8 @@ type Run struct {
 	Lacks      []string `json:"lacks"`
 	GroupLacks []string `json:"groupLacks"`
 	Losses     []Loss   `json:"losses,omitempty"`
+	// FollowsTransactions is false in the runs of releases that did not look for a boundary of transactions.
+	FollowsTransactions bool `json:"followsTransactions,omitempty"`
 	// SplitTransactions says why the run may contain only a part of a transaction.
 	SplitTransactions string `json:"splitTransactions,omitempty"`
 	// EpochProducers has the sorted ids of the producers whose commits the run has seen to end their epochs (KIP-890).

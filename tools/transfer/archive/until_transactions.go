@@ -41,6 +41,7 @@ func (s *Store) CutTransactions(ctx context.Context, base *Run, list []*Selectio
 // addTransactions adds what a later run knows about transactions.
 func (r *Run) addTransactions(later *Run) {
 	r.EpochProducers = slices.Compact(slices.Sorted(slices.Values(slices.Concat(r.EpochProducers, later.EpochProducers))))
+	r.FollowsTransactions = r.FollowsTransactions && later.FollowsTransactions
 	if r.SplitTransactions == "" {
 		r.SplitTransactions = later.SplitTransactions
 	}

@@ -43,6 +43,7 @@ type completion struct {
 // completeTransactions lets the run end at a boundary of transactions, or records why it does not. It reports whether another
 // round may succeed.
 func (j *job) completeTransactions(ctx context.Context) (mayRepeat bool, _ error) {
+	j.run.FollowsTransactions = true
 	if len(j.transactions.producers) == 0 {
 		return false, nil
 	}

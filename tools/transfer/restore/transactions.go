@@ -8,11 +8,15 @@ const shownLeftOut = 20
 func (r *restorer) noteTransactions() {
 	var lines int
 	var unlisted int64
+	savedAt := map[int64]bool{} // of the topics with transactions
 	for _, t := range r.topics {
 		if t.Result != Possible && t.Result != Restored {
 			continue
 		}
 		for i, p := range t.source.Partitions {
+			if p.TransactionalEnd > 0 {
+				savedAt[t.source.Time.UnixNano()] = true
+			}
 			for _, l := range p.LeftOut {
 				if l.From >= p.End { // with Until, the partition ends earlier
 					continue
@@ -30,7 +34,13 @@ func (r *restorer) noteTransactions() {
 	if unlisted > 0 {
 		r.note("Further records of such transactions are left out: %d.", unlisted)
 	}
-	if r.run.SplitTransactions != "" {
-		r.note("A transaction may be restored in part: %s.", r.run.SplitTransactions)
+	const split = "A transaction may be restored in part: %s."
+	switch {
+	case r.run.SplitTransactions != "":
+		r.note(split, r.run.SplitTransactions)
+	case len(savedAt) > 1:
+		r.note(split, "different runs have saved its topics")
+	case !r.run.FollowsTransactions && !r.OffsetsOnly:
+		r.note(split, "the release that has written the run did not follow transactions")
 	}
 }
