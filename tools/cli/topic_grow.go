@@ -23,6 +23,7 @@ type topicGrowth struct {
 	names     []string
 	to        int32
 	confirmed []string
+	refusals  map[string]error // of the last dry run, by topic
 }
 
 func newTopicGrowCommand(o *Options, named cobra.PositionalArgs, complete cobra.CompletionFunc) *cobra.Command {
@@ -55,10 +56,17 @@ func (g *topicGrowth) run(ctx context.Context, cl *kgo.Client, dryRun bool) ([]T
 	var consequences map[string]consequence.List
 	if dryRun {
 		has = "would have"
+		g.refusals = map[string]error{}
 		consequences = preview.Growth(ctx, cl, g.names...)
 	}
 	return forEachTopic(ctx, cl, g.names, func(name string) (TopicResult, error) {
-		err := topic.Grow(ctx, cl, name, g.to, topic.How{ValidateOnly: dryRun})
+		err := g.refusals[name] // nobody has seen the consequences for a topic whose preview has failed
+		if err == nil {
+			err = topic.Grow(ctx, cl, name, g.to, topic.How{ValidateOnly: dryRun})
+		}
+		if dryRun {
+			g.refusals[name] = err
+		}
 		return TopicResult{Topic: name, Result: fmt.Sprintf("%s %d partitions", has, g.to), Consequences: consequences[name]}, err
 	})
 }
