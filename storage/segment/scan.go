@@ -135,35 +135,81 @@ func (r *Reader) Peek() (Header, error) {
 // valid until the next call. It has format 2, also if it is stored in an older one.
 func (r *Reader) Next() (Header, batch.View, int64, error) {
 	pos := r.pos
-	if pos >= r.end {
-		return Header{}, nil, pos, io.EOF
-	}
-	if err := r.fill(r.headerSize()); err != nil {
-		return Header{}, nil, pos, err
-	}
-	h, reason := ParseHeader(r.have)
-	if reason == "" && pos+int64(h.Size) > r.end {
-		reason = "batch ends after the log"
-	}
-	if reason != "" {
-		return h, nil, pos, &CorruptError{r.f.Name(), pos, reason}
-	}
-	if err := r.fill(h.Size); err != nil {
+	h, err := r.nextHeader()
+	if err != nil {
 		return h, nil, pos, err
 	}
-	v := batch.View(r.have[:h.Size:h.Size])
-	var err error
+	v, err := r.readWhole(&h)
+	return h, v, pos, err
+}
+
+// verifyNext is Next for a caller that needs no records. Its memory does not grow with max.message.bytes, because all
+// consumers of a backlog may call it at the same time.
+func (r *Reader) verifyNext() (Header, int64, error) {
+	pos := r.pos
+	h, err := r.nextHeader()
+	if err != nil {
+		return h, pos, err
+	}
+	if h.Legacy || h.Size <= cap(r.buf) { // the offsets of an old format need its records
+		_, err = r.readWhole(&h)
+		return h, pos, err
+	}
+	return h, pos, r.verifyInParts(&h)
+}
+
+// nextHeader returns the header of a batch that ends within the log, or io.EOF.
+func (r *Reader) nextHeader() (Header, error) {
+	if r.pos >= r.end {
+		return Header{}, io.EOF
+	}
+	h, err := r.Peek()
+	if err == nil && r.pos+int64(h.Size) > r.end {
+		err = &CorruptError{r.f.Name(), r.pos, "batch ends after the log"}
+	}
+	return h, err
+}
+
+// readWhole verifies and returns the batch of nextHeader.
+func (r *Reader) readWhole(h *Header) (v batch.View, err error) {
+	if err := r.fill(h.Size); err != nil {
+		return nil, err
+	}
+	v = batch.View(r.have[:h.Size:h.Size])
 	if h.Legacy {
-		v, err = r.decoder.upgrade(&h, v)
+		v, err = r.decoder.upgrade(h, v)
 	} else {
 		err = v.VerifyCRC()
 	}
 	if err != nil {
-		return h, nil, pos, &CorruptError{r.f.Name(), pos, fmt.Sprintf("batch of offsets %d to %d: %v", h.Base, h.Last, err)}
+		return nil, r.damaged(h, err)
 	}
-	r.have = r.have[h.Size:]
-	r.pos += int64(h.Size)
-	return h, v, pos, nil
+	r.skip(h.Size)
+	return v, nil
+}
+
+// verifyInParts verifies and skips the batch of nextHeader, which is larger than the buffer.
+func (r *Reader) verifyInParts(h *Header) error {
+	sum := batch.NewChecksum(r.have)
+	at, end := r.pos+int64(len(r.have)), r.pos+int64(h.Size)
+	r.have = nil
+	for at < end {
+		part := r.buf[:min(int64(cap(r.buf)), end-at)]
+		if got, err := r.f.ReadAt(part, at); got < len(part) {
+			return r.shortRead(err)
+		}
+		sum.Add(part)
+		at += int64(len(part))
+	}
+	if !sum.Matches() {
+		return r.damaged(h, fmt.Errorf("%w: CRC differs from that of the header", batch.ErrCorrupt))
+	}
+	r.pos = end
+	return nil
+}
+
+func (r *Reader) damaged(h *Header, cause error) error {
+	return &CorruptError{r.f.Name(), r.pos, fmt.Sprintf("batch of offsets %d to %d: %v", h.Base, h.Last, cause)}
 }
 
 // headerSize returns how many bytes ParseHeader needs. The last message of an old format may be shorter than a header.
@@ -194,6 +240,11 @@ func (r *Reader) fill(n int) error {
 	if len(r.have) >= n {
 		return nil
 	}
+	return r.shortRead(err)
+}
+
+// shortRead returns the error for a read that has returned too few bytes.
+func (r *Reader) shortRead(err error) error {
 	if err == nil || err == io.EOF {
 		return &CorruptError{r.f.Name(), r.pos, "the file is shorter than the log"}
 	}

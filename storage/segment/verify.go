@@ -154,7 +154,7 @@ func (v *verifier) read(from, to int64) (end int64, err error) {
 	r := NewReader(v.File, from, v.Size, *buf)
 	r.stop, r.ReadAhead = to+batch.HeaderSize, verifyChunk // the header after the range is compared too
 	for r.pos < to {
-		h, _, at, err := r.Next()
+		h, at, err := r.verifyNext()
 		if err == nil {
 			err = v.epochOf(r, &h, at) // must run before v.order, which may report the neighbouring batch as damaged
 		}
@@ -256,7 +256,7 @@ func VerifyBatches(f Source, from, to int64) error {
 	buf := readBufs.Get().(*[]byte)
 	defer readBufs.Put(buf)
 	for r := NewReader(f, from, to, *buf); ; {
-		if _, _, _, err := r.Next(); err != nil {
+		if _, _, err := r.verifyNext(); err != nil {
 			return nilIf(err, io.EOF)
 		}
 	}
@@ -281,7 +281,7 @@ func (s *Segment) VerifyPart(f io.ReaderAt, start, end, pos, n int64) (from, to 
 	r := NewReader(file, from, end, *buf)
 	r.stop, r.ReadAhead = pos+n, verifyChunk
 	for err == nil && r.pos < min(pos+n, end) {
-		_, _, _, err = r.Next()
+		_, _, err = r.verifyNext()
 	}
 	return from, r.pos, err
 }
