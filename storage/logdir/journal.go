@@ -67,6 +67,10 @@ func (d *Dir) syncLogs(logs []*partlog.Log, atOnce int) error {
 		}
 		logs = slices.DeleteFunc(logs, func(l *partlog.Log) bool { return d.fs.CanSyncAll(l.Dir()) }) // links remain
 	}
+	return syncEach(logs, atOnce)
+}
+
+func syncEach(logs []*partlog.Log, atOnce int) error {
 	errs := make([]error, len(logs))
 	parallel.For(atOnce, len(logs), func(i int) { errs[i] = logs[i].SyncSegments() })
 	return errors.Join(errs...)
@@ -74,6 +78,9 @@ func (d *Dir) syncLogs(logs []*partlog.Log, atOnce int) error {
 
 // syncLeaving syncs the logs whose folders are about to be renamed, because the journal applies only to a folder with its
 // partition's name. The topic may be undeleted.
+//
+// A sync of the file system would also wait for the dirty pages of other programs. A new topic of the same name waits
+// meanwhile, and with it all partitions of its fetchers. The next checkpoint would have synced these logs one by one too.
 func (s *Set) syncLeaving(d *Dir, list []removal) error {
 	var logs []*partlog.Log
 	for _, r := range list {
@@ -84,7 +91,7 @@ func (s *Set) syncLeaving(d *Dir, list []removal) error {
 			logs = append(logs, r.log)
 		}
 	}
-	return d.syncLogs(logs, s.o.Parallel)
+	return syncEach(logs, s.o.Parallel)
 }
 
 // isSynced reports whether what an earlier process has written to a folder is durable. After a crash, one sync of the file

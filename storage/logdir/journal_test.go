@@ -4,6 +4,8 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/deletion"
 	"github.com/gregorbroker/gregor/storage/logdir/retired"
 	"github.com/gregorbroker/gregor/storage/partlog"
 	"github.com/gregorbroker/gregor/storage/privatefile"
@@ -60,6 +62,35 @@ func TestLeavingLogIsSynced(t *testing.T) {
 	info, err := mem.CrashClone(0, rand.New(rand.NewPCG(0, 0))).Stat(l.Dir() + "/00000000000000000000.log")
 	if err != nil || info.Size != size {
 		t.Errorf("%d of %d bytes are left: %v", info.Size, size, err)
+	}
+}
+
+// A sync of the file system also writes the dirty pages of other programs, which can take minutes.
+func TestDeletionSyncsOnlyItsOwnLogs(t *testing.T) {
+	mem := vfs.NewMem()
+	bulk := &beforeBulkSync{FS: mem, call: func() {}}
+	n := startSynced(t, bulk)
+	n.s.Retired.Waiting.SetStatusSource(func(ids.TopicIDPartition) retired.Status {
+		return retired.Status{State: retired.CanReturn, Before: 5}
+	})
+	n.s.Retired.Waiting.Review()
+	var logs []*partlog.Log
+	for p := range int32(minTogether) {
+		l := n.log(ids.TopicPartition{Topic: tp0.Topic, Partition: p}, id1)
+		n.appendJournaled(l)
+		logs = append(logs, l)
+	}
+	size := logs[0].Size()
+	bulk.call = func() { t.Error("the whole file system was synced") }
+	for _, l := range logs {
+		n.s.RemovePartition(l.TP(), retired.Evidence{Why: deletion.TopicDeleted, Topic: id1, Before: retired.AnyEpoch})
+	}
+	n.must(n.s.Retired.Finish())
+	crashed := mem.CrashClone(0, rand.New(rand.NewPCG(0, 0)))
+	for _, l := range logs {
+		if info, err := crashed.Stat(l.Dir() + "/00000000000000000000.log"); err != nil || info.Size != size {
+			t.Errorf("%v: %d of %d bytes are left: %v", l.TP(), info.Size, size, err)
+		}
 	}
 }
 
