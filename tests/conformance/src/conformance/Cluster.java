@@ -85,7 +85,8 @@ public final class Cluster {
         p.put("log.dirs", n.broker ? Stream.iterate(0, i -> i + 1).limit(spec.disks).map(i -> n.dir.resolve("data" + i).toString()).collect(Collectors.joining(","))
             : p.get("metadata.log.dir"));
         if (nodes.values().stream().filter(b -> b.broker).count() > 1) { // the tests expect Kafka's defaults, which gregor raises
-            p.putIfAbsent("default.replication.factor", "1");
+            // Only on controllers: a broker's explicit value would overrule the one that a test gives the controller.
+            if (n.controller) p.putIfAbsent("default.replication.factor", "1");
             p.putIfAbsent("min.insync.replicas", "1");
         }
         boolean brokerLogin = spec.brokerSecurity.contains("SASL"), controllerLogin = spec.controllerSecurity.contains("SASL");
