@@ -65,6 +65,11 @@ func (app application) throughFaults(k *installation) {
 	app.start(r)
 	stopFeeding := r.feed()
 	r.goesOn("the start")
+	if r.reports {
+		// The faults must strike a group that has formed. A consumer whose coordinator falls silent during
+		// its JoinGroup waits for max.poll.interval.ms, as docs/guide/clients.md says.
+		r.await("the application's consumer to read its first record", func() bool { return r.consumed.count() > 0 })
+	}
 	r.loseAnswer()
 	r.killLeader()
 	if app.hasTimeouts {
