@@ -29,7 +29,7 @@ func TestClientCommands(t *testing.T) {
 		{"group describe nobody", 1, `group nobody: GROUP_ID_NOT_FOUND`}, // on a new cluster, whose groups have no coordinator yet
 		{"topic create users --partitions 2 --config cleanup.policy=compact", 0, `^users: created\n$`},
 		{"topic create users", 1, `topic users: TOPIC_ALREADY_EXISTS.*Topic 'users' already exists`},
-		{"topic add-partitions users --to 3", 0, `^users: has 3 partitions\n$`},
+		{"topic add-partitions users --to 3", 0, `^users: has 3 partitions\nCluster .*\nusers is compacted`},
 		{"topic list", 0, `users +3 +1 +0 +0 +0 B\n`},
 		{"produce users --key-separator : --file " + input, 0, `^users: 3 records written\n$`},
 		{"consume users --key-separator =", 0, `(?s)ann=1\n.*ann=3\n`},

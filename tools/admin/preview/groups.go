@@ -68,7 +68,7 @@ func InternalTopics(ctx context.Context, cl *kgo.Client, names []string) (list c
 	if len(names) == 0 {
 		return nil, nil
 	}
-	outcomes, err := Deletion{}.Run(ctx, cl, names...)
+	outcomes, err := Deletion{IsShown: true}.Run(ctx, cl, names...)
 	for _, name := range names {
 		list = append(list, outcomes[name].Consequences...)
 		if refusal := outcomes[name].Err; refusal != nil && !errors.Is(refusal, kerr.UnknownTopicOrPartition) {
