@@ -78,11 +78,11 @@ func sumJobs(readers []share.Reader, isChosen func(share.Reader) bool) (sum int6
 
 // QueueEdit returns the jobs that an edit lets a queue give up. The same change adds addedJobs to the queue's backlog.
 func QueueEdit(ctx context.Context, cl *kgo.Client, edit config.Edit, addedJobs int64) (list consequence.List) {
-	c := config.Compare(ctx, cl, []config.Edit{edit})[0]
+	compared := config.Compare(ctx, cl, []config.Edit{edit})
+	c := compared[0]
+	jobs := readExtents(ctx, cl, compared).countJobs(c.Name)
 	for _, t := range tightenings(c) {
-		readers, err := share.Readers(ctx, cl, []string{edit.Name})
-		jobs := sumJobs(readers, func(share.Reader) bool { return true })
-		if err != nil || jobs == consequence.Unknown {
+		if jobs == consequence.Unknown {
 			list = append(list, describeGivenUp(c, t, consequence.Unknown))
 		} else if jobs+addedJobs > 0 {
 			list = append(list, describeGivenUp(c, t, jobs+addedJobs))
