@@ -122,5 +122,7 @@ func (c Consequence) exceeds(before Consequence) bool {
 	}
 	canBeUndone := c.UndoMs > 0 && !c.IsFinal
 	isLarger := !canBeUndone && before.Count != Unknown && (c.Count == Unknown || c.Count > limit)
-	return isLarger || c.Basis != before.Basis || c.IsFinal && !before.IsFinal || c.UndoMs < before.UndoMs
+	becameFinal := c.IsFinal && !before.IsFinal
+	isHarderToUndo := becameFinal || c.UndoMs < before.UndoMs
+	return isLarger || isHarderToUndo || c.Basis != before.Basis
 }

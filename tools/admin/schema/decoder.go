@@ -97,7 +97,9 @@ func (d *Decoder) Decode(ctx context.Context, topic string, part Part, data, hea
 		out.JSON, err = d.Convert(s, payload)
 	}
 	// A number of 8 bytes, a UUID as a key, and any data that begins with the byte 1, often look like an id by chance.
-	byChance := header == nil && (id.IsGUID || len(data) == 8 || part == Key && len(data) == 16)
+	mayBeNumber := len(data) == 8
+	mayBeUUID := part == Key && len(data) == 16
+	byChance := header == nil && (mayBeNumber || mayBeUUID || id.IsGUID)
 	if err != nil && byChance && (!IsOutage(err) || errors.Is(err, ErrNoRegistry)) {
 		return Decoded{}
 	} else if err != nil {

@@ -268,7 +268,7 @@ func movesPage(r *web.Request, m *movement, rows []move, paging web.Paging) temp
 	})
 }
 
-// drainNotice cannot tell whether a command still runs, because only its moves are in the cluster.
+// drainNotice does not say whether the drain command still runs, because the cluster stores only the moves.
 func drainNotice(r *web.Request, d moves.Drain) templ.Component {
 	return templruntime.GeneratedTemplate(func(templ_7745c5c3_Input templruntime.GeneratedComponentInput) (templ_7745c5c3_Err error) {
 		templ_7745c5c3_W, ctx := templ_7745c5c3_Input.Writer, templ_7745c5c3_Input.Context
