@@ -4,7 +4,6 @@ import (
 	"runtime"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/gregorbroker/gregor/node/cluster"
 	"github.com/gregorbroker/gregor/node/faultdisk"
@@ -33,8 +32,7 @@ func (m *costMeter) total() requestCost {
 }
 
 func (m *costMeter) compare(small, large func() error) (ofSmall, ofLarge requestCost, err error) {
-	// The other broker may still apply the metadata that made the cluster large. Virtual time passes only after that.
-	time.Sleep(time.Millisecond)
+	rig.AwaitIdle() // the other broker may still apply the metadata that made the cluster large
 	if ofSmall, err = m.measure(small); err == nil {
 		ofLarge, err = m.measure(large)
 	}

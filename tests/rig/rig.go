@@ -106,6 +106,13 @@ func RunAlone(t *testing.T, test func(*testing.T)) {
 	})
 }
 
+// AwaitIdle waits until all other goroutines of a test of Run or RunAlone are blocked. In real time it returns at once.
+func AwaitIdle() {
+	if bubble.ClockPassesLocks {
+		synctest.Wait()
+	}
+}
+
 // Rig is a running cluster with a client. A method without an error result ends the test if it fails.
 type Rig struct {
 	*cluster.Cluster
