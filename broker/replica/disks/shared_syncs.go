@@ -9,6 +9,9 @@ func (d *Disk) syncAlone(r SyncRequest) {
 		d.flush(r)
 		return
 	}
+	if r.OnShare != nil {
+		r.OnShare()
+	}
 	q := &d.syncs
 	q.mu.Lock()
 	defer q.mu.Unlock()

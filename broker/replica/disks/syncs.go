@@ -19,6 +19,9 @@ type SyncRequest struct {
 	// Done is called once, without a lock, unless the workers stop. The requests of one commit share a goroutine, so it
 	// must not wait. After partlog.ErrFileUnavailable the request may be repeated.
 	Done func(error)
+	// OnShare may be nil. It is called before Done if the log will wait for a sync of the whole file system, which takes as
+	// long as writing the dirty pages of all programs. It must not wait.
+	OnShare func()
 }
 
 // syncQueue has the requests that wait for the next commit of a disk's journal. One commit runs at a time, and takes all

@@ -10,12 +10,13 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/gregorbroker/gregor/broker/replica"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // fetcher copies partitions from one leader. It uses one fetch session (KIP-227).
@@ -31,12 +32,13 @@ type fetcher struct {
 	// heardAt is the time of the leader's latest response, in ms.
 	heardAt atomic.Int64
 
-	mu     sync.Mutex // guards the five fields below; no other lock is acquired while mu is held
+	mu     sync.Mutex // guards the six fields below; no other lock is acquired while mu is held
 	parts  map[partitionKey]*fetchedPartition
 	added  []*fetchedPartition // added since the last request
 	gone   []partitionKey      // removed since the last request
 	saved  []savedStart        // saved since the last request
 	warmed []coldJob           // ended since the last request
+	synced []followerFlush     // shared syncs that have ended since the last request
 
 	// Only the goroutine of fetchLoop uses the fields below.
 	session, epoch int32                              // id and epoch of the fetch session; epoch 0 = the next request is a full fetch
@@ -48,6 +50,7 @@ type fetcher struct {
 	throttled      []*fetchedPartition                // partitions that are not fetched until the replication quota allows it
 	resumeAt       int64                              // time at which the quota is checked again, in ms
 	turns          uint64                             // the highest turn of a partition
+	sharedSyncs    int                                // partitions that are not fetched until a sync of the file system has ended
 	cold           coldQueue
 	stream         streamState
 	outOfRange     []*fetchedPartition              // partitions whose fetch offset the leader does not have
@@ -169,6 +172,7 @@ func (f *fetcher) nextRequest(now int64) (req *kmsg.FetchRequest, wait time.Dura
 	f.applyChanges()
 	f.applySavedStarts()
 	f.resumeCold()
+	f.resumeSynced()
 	nextRetry := f.retryDelayed(now)
 	if f.epoch == 0 { // a full request
 		for _, key := range f.forgotten {
@@ -183,11 +187,12 @@ func (f *fetcher) nextRequest(now int64) (req *kmsg.FetchRequest, wait time.Dura
 	}
 	delayed := len(f.delayed)
 	named := f.flushLogs(f.namedPartitions())
-	if f.cold.busy() || len(f.delayed) > delayed {
+	isBusy := f.cold.busy() || f.sharedSyncs > 0
+	if isBusy || len(f.delayed) > delayed {
 		nextRetry = coldPoll
 	}
 	if len(named) == 0 && len(f.inSession) == 0 {
-		if f.endSession(); f.cold.busy() {
+		if f.endSession(); isBusy {
 			return nil, nextRetry
 		}
 		return nil, f.retryDelayed(now) // again, because namedPartitions delays partitions whose log cannot be opened

@@ -9,8 +9,9 @@ import (
 
 // followerFlush is the flush of one partition of a fetcher.
 type followerFlush struct {
-	fp  *fetchedPartition
-	err error
+	fp       *fetchedPartition
+	err      error
+	isShared bool // it waits for a sync of the whole file system, and the fetcher goes on without the partition
 }
 
 // isFlushDue reports whether a partition's position may be reported only after a sync. A position below the leader's high
@@ -40,7 +41,13 @@ func (f *fetcher) flushLogs(named []*fetchedPartition) []*fetchedPartition {
 		return nil
 	}
 	for _, d := range due {
-		if d.err != nil {
+		switch {
+		case d.isShared:
+			d.fp.positioned = false
+			f.sharedSyncs++
+			f.exclude(d.fp)
+			delete(f.inSession, d.fp.key) // or a full request would name the partition, and wait for its sync
+		case d.err != nil:
 			d.fp.positioned = false
 			f.retryLater(d.fp, d.fp.HandleLogError(d.err))
 		}
@@ -48,13 +55,18 @@ func (f *fetcher) flushLogs(named []*fetchedPartition) []*fetchedPartition {
 	return slices.DeleteFunc(named, func(fp *fetchedPartition) bool { return !fp.positioned })
 }
 
-// flushTogether queues the syncs at once, so that they share a commit,
-// and waits for them. It returns false if the manager stops first.
+// flushTogether queues the syncs at once, so that they share a commit. It waits for them, except for those that become
+// shared. It returns false if the manager stops first.
 func (f *fetcher) flushTogether(list []followerFlush) bool {
 	m := f.m
 	var left atomic.Int32
 	left.Store(int32(len(list)))
 	done := make(chan struct{})
+	countDown := func() {
+		if left.Add(-1) == 0 {
+			close(done)
+		}
+	}
 	var disk *disks.Disk
 	requests := make([]disks.SyncRequest, 0, len(list))
 	for i := range list {
@@ -65,15 +77,51 @@ func (f *fetcher) flushTogether(list []followerFlush) bool {
 			}
 			disk, requests = next, requests[:0]
 		}
-		requests = append(requests, disks.SyncRequest{Log: d.fp.Log(), Done: func(err error) {
-			if d.err = err; left.Add(-1) == 0 {
-				close(done)
+		onShare := func() {
+			d.isShared = true
+			countDown()
+		}
+		onDone := func(err error) {
+			if d.isShared {
+				f.endSharedSync(followerFlush{fp: d.fp, err: err})
+				return
 			}
-		}})
+			d.err = err
+			countDown()
+		}
+		requests = append(requests, disks.SyncRequest{Log: d.fp.Log(), Done: onDone, OnShare: onShare})
 	}
 	disk.QueueSyncs(requests...)
 	m.Tasks.Sleep(m.Context.Done(), done, 0)
 	return left.Load() == 0
+}
+
+// endSharedSync runs on a goroutine of the disk.
+func (f *fetcher) endSharedSync(result followerFlush) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.synced = append(f.synced, result)
+}
+
+// resumeSynced adds the partitions whose shared sync has ended to the next request.
+func (f *fetcher) resumeSynced() {
+	if f.sharedSyncs == 0 {
+		return
+	}
+	f.mu.Lock()
+	results := f.synced
+	f.synced = nil
+	f.mu.Unlock()
+	f.sharedSyncs -= len(results)
+	for _, r := range results {
+		switch {
+		case r.fp.Removed.Load():
+		case r.err != nil:
+			f.retryLater(r.fp, r.fp.HandleLogError(r.err))
+		default:
+			f.named[r.fp.key] = r.fp
+		}
+	}
 }
 
 // awaitsTruncation reports whether the log's latest truncation is not durable yet. It then starts the sync, and delays

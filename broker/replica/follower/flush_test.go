@@ -7,9 +7,12 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/gregorbroker/gregor/broker/replica"
-	"github.com/gregorbroker/gregor/storage/vfs"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/broker/replica"
+	"github.com/gregorbroker/gregor/broker/replica/disks"
+	"github.com/gregorbroker/gregor/storage/partlog"
+	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
 // syncGate holds each sync of a log file while `held` is set, until the channel `results` has its result.
@@ -18,6 +21,27 @@ type syncGate struct {
 	held    atomic.Bool
 	results chan error
 	waiting atomic.Int32
+	// Each sync of the whole file system waits for its result from this channel, if there is one.
+	volumeResults chan error
+}
+
+type gatedVolume struct {
+	vfs.Volume
+	g *syncGate
+}
+
+func (g *syncGate) OpenVolume(dir string) (vfs.Volume, error) {
+	v, err := g.FS.OpenVolume(dir)
+	return gatedVolume{v, g}, err
+}
+
+func (v gatedVolume) Sync() error {
+	if v.g.volumeResults != nil {
+		if err := <-v.g.volumeResults; err != nil {
+			return err
+		}
+	}
+	return v.Volume.Sync()
 }
 
 type gatedFile struct {
@@ -53,7 +77,6 @@ func (g *syncGate) end(err error) {
 // holdAfter gives a fetcher a response while the gate holds the syncs. The channel gets the fetcher's next request.
 func (g *syncGate) holdAfter(t *testing.T, f *fetcher, resp *kmsg.FetchResponse) <-chan *kmsg.FetchRequest {
 	t.Helper()
-	f.nextRequest(0)
 	g.held.Store(true)
 	if err := f.handle(resp); err != nil {
 		t.Fatal(err)
@@ -92,6 +115,7 @@ func TestFollowerFlushesPartitionsTogether(t *testing.T) {
 				resp.Topics[0].Partitions = append(resp.Topics[0].Partitions, one)
 				return true
 			})
+			f.nextRequest(0)
 			next := g.holdAfter(t, f, resp)
 			for left := int32(partitions); left > 0; left-- {
 				if g.waiting.Load() != left || len(next) > 0 {
@@ -105,6 +129,71 @@ func TestFollowerFlushesPartitionsTogether(t *testing.T) {
 			}
 			if result == nil && reported != partitions || result != nil && reported != 0 {
 				t.Errorf("syncs return %v, and %d partitions are reported", result, reported)
+			}
+		})
+	}
+}
+
+// The first records of a wide topic wait for a sync of the whole file system. The fetcher's other partitions do not.
+func TestFollowerFetchesDuringASyncOfTheFileSystem(t *testing.T) {
+	const partitions = 3 * disks.MaxParallelFlushes
+	for _, result := range []error{nil, syscall.EIO} {
+		synctest.Test(t, func(t *testing.T) {
+			w, g := gatedTopic(t, partitions)
+			f, resp := newFetcher(w.fetchers, 2), fetched(7, batchAt(1))
+			one := resp.Topics[0].Partitions[0]
+			resp.Topics[0].Partitions = nil
+			logs := map[int32]*partlog.Log{}
+			w.m.Each(func(p *replica.Partition) bool {
+				following := replica.Following{Partition: p}
+				if _, err := following.Replicate(batchAt(0), 0, 0, 0); err != nil {
+					t.Fatal(err)
+				}
+				f.add(p, 0)
+				one.Partition = p.TP().Partition
+				logs[one.Partition] = following.Log()
+				resp.Topics[0].Partitions = append(resp.Topics[0].Partitions, one)
+				return true
+			})
+			count := func(req *kmsg.FetchRequest) (named int) {
+				for _, topic := range req.Topics {
+					for _, p := range topic.Partitions {
+						if _, isDue := logs[p.Partition].SyncDue(); isDue {
+							t.Errorf("partition %d is reported before its sync", p.Partition)
+						}
+						named++
+					}
+				}
+				return named
+			}
+			// reported returns the number of partitions in a full request.
+			reported := func() int {
+				f.endSession()
+				req, _ := f.nextRequest(w.fetchers.Monotonic())
+				return count(req)
+			}
+			reported()
+			w.alter("t", "gregor.fsync.enable", "true")
+			g.volumeResults = make(chan error)
+			next := g.holdAfter(t, f, resp)
+			g.held.Store(false)
+			for g.waiting.Load() > 0 {
+				g.end(nil)
+			}
+			if len(next) == 0 {
+				t.Error("the fetcher waits for the sync of the file system")
+			} else {
+				req := <-next
+				alone, shared := count(req), len(req.ForgottenTopics)
+				if shared == 0 || alone+shared != partitions || reported() != alone {
+					t.Errorf("the request names %d partitions and removes %d; a full one names %d", alone, shared, reported())
+				}
+			}
+			g.volumeResults <- result
+			close(g.volumeResults)
+			synctest.Wait()
+			if n := reported(); (n == partitions) != (result == nil) {
+				t.Errorf("the sync returns %v, and %d partitions are reported", result, n)
 			}
 		})
 	}
@@ -184,6 +273,7 @@ func TestFollowerSyncsOnceItHasCaughtUp(t *testing.T) {
 				f.add(p, 0)
 				return true
 			})
+			f.nextRequest(0)
 			next := g.holdAfter(t, f, resp)
 			if g.waiting.Load() != syncs || len(next) != int(1-syncs) {
 				t.Errorf("high watermark %d: %d syncs, %d requests", highWatermark, g.waiting.Load(), len(next))
