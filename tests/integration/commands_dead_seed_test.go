@@ -1,7 +1,10 @@
 package integration
 
 import (
+	"context"
+	"net"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -9,6 +12,7 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tools/admin"
 	"github.com/gregorbroker/gregor/tools/admin/dial"
 	"github.com/gregorbroker/gregor/tools/admin/group"
 )
@@ -33,6 +37,36 @@ func TestCoordinatorsAreFoundWhileABootstrapBrokerIsDown(t *testing.T) {
 					t.Fatalf("the group %c with the brokers %v: %v, %v", name, seeds, offsets, err)
 				}
 			}
+		}
+	})
+}
+
+// Once the cluster has fenced a broker that hangs, a command does not wait for it, although it is a bootstrap server.
+func TestCommandsLeaveOutABootstrapBrokerThatHangs(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		c := rig.Start(t, rig.Options{Nodes: 3})
+		addresses := c.Addrs()
+		c.Stop(2)
+		var hung atomic.Int32
+		connect := func(ctx context.Context, address string) (net.Conn, error) {
+			if address != addresses[1] {
+				return c.Dial(ctx, address)
+			}
+			hung.Add(1)
+			<-ctx.Done()
+			return nil, ctx.Err()
+		}
+		found, err := dial.Check(c.Ctx, &conn.Dialer{Timeout: time.Minute, Connect: connect}, addresses, dial.Options{Notice: t.Logf})
+		c.Must(err)
+		cl, err := found.Open(addresses)
+		c.Must(err)
+		defer cl.Close()
+		for range 20 {
+			_, err := admin.MetadataRequest(nil).RequestWith(c.Ctx, cl)
+			c.Must(err)
+		}
+		if hung.Load() > 0 || len(cl.SeedBrokers()) != 2 {
+			t.Errorf("%d connections to the broker that hangs, and %d seeds", hung.Load(), len(cl.SeedBrokers()))
 		}
 	})
 }

@@ -41,7 +41,7 @@ type connector struct {
 	bootstrap []string
 	o         Options // without a Notice, it checks no address again
 
-	// checkQuorum sets these two, before any client exists.
+	// Check sets these two, before any client exists.
 	seeds  []string // replace the bootstrap addresses, unless they are nil
 	outage *outage  // nil unless the quorum was missing
 
@@ -202,6 +202,22 @@ type greeting struct {
 	exchange *conn.Exchange
 	forwards bool // it is a broker of a KRaft cluster
 	brokers  []kmsg.MetadataResponseBroker
+}
+
+// liveSeeds returns the bootstrap addresses that are known to work. kgo asks any of its seeds now and then, and waits
+// 20 s for one that hangs. A controller lists no brokers, so the result is then nil.
+func (g *greeting) liveSeeds(bootstrap []string) []string {
+	if len(g.brokers) == 0 {
+		return nil
+	}
+	seeds := []string{g.address}
+	for _, b := range g.brokers {
+		address := net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
+		if address != g.address && slices.Contains(bootstrap, address) {
+			seeds = append(seeds, address)
+		}
+	}
+	return seeds
 }
 
 // greet connects to an address. The caller must close the connection of the result.

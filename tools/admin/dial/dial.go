@@ -40,6 +40,7 @@ func Check(ctx context.Context, d *conn.Dialer, bootstrap []string, o Options) (
 		return nil, err
 	}
 	defer g.nc.Close()
+	c.seeds = g.liveSeeds(bootstrap)
 	if g.forwards && !o.SkipQuorumCheck {
 		c.checkQuorum(ctx, g)
 	}
