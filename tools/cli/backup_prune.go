@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -24,7 +26,7 @@ type PrunedBackup struct {
 }
 
 func (f *backupFlags) pruneCommand() *cobra.Command {
-	var keep time.Duration
+	var keepText string
 	cmd := &cobra.Command{
 		Use: "prune --from DIR|URL --keep AGE", Short: "Delete old backup runs",
 		Long: `Prints what it would remove, and removes it if --execute is given: the runs that are older than
@@ -44,12 +46,13 @@ until you prune them.`,
 			if err != nil {
 				return err
 			}
-			if !cmd.Flags().Changed("keep") || keep < 0 {
-				return human.Usage("say how long runs are kept, such as --keep 30d")
+			keep, err := parseKeep(keepText)
+			if err != nil {
+				return err
 			}
 			return withBackupRuns(cmd, func(ctx context.Context, store *archive.Store, _ []string) error {
 				now := time.Now()
-				printPruneLimit(cmd, keep, now)
+				printNotes(cmd, fmt.Sprintf("The runs since %s are kept, and the last one before.", now.Add(-keep).UTC().Format(time.RFC3339)))
 				done, err := store.Prune(ctx, now.Add(-keep), now, !command.DryRun(cmd))
 				if err != nil && done.Objects == 0 {
 					return err
@@ -58,17 +61,23 @@ until you prune them.`,
 			})
 		},
 	}
-	cmd.Flags().DurationVar(&keep, "keep", 0, "`age` up to which runs are kept, such as 30d; m means minutes")
+	cmd.Flags().StringVar(&keepText, "keep", "", "`age` up to which runs are kept, such as 30d, 12h or 15min")
 	command.Previews(cmd, "remove the runs and their records")
 	return cmd
 }
 
-func printPruneLimit(cmd *cobra.Command, keep time.Duration, now time.Time) {
-	if minutes := int(keep / time.Minute); keep%time.Minute == 0 && minutes > 0 && minutes < 60 {
-		printNotes(cmd, fmt.Sprintf("Warning: --keep %dm means %s. For %s, write --keep %dd.",
-			minutes, human.Count(minutes, "minute", "minutes"), human.Count(minutes, "month", "months"), 31*minutes))
+// parseKeep rejects the unit m, because a user who means months would lose nearly all runs.
+func parseKeep(text string) (time.Duration, error) {
+	if number, endsWithM := strings.CutSuffix(strings.TrimSpace(text), "m"); endsWithM {
+		if n, err := strconv.ParseFloat(strings.TrimSpace(number), 64); err == nil && n > 0 {
+			return 0, human.Usage("--keep %vm may mean months or minutes: write %vd for months, or %vmin", n, 31*n, n)
+		}
 	}
-	printNotes(cmd, fmt.Sprintf("The runs since %s are kept, and the last one before.", now.Add(-keep).UTC().Format(time.RFC3339)))
+	keep, err := human.ParseDuration(text)
+	if err != nil || keep < 0 {
+		return 0, human.Usage("say how long runs are kept, such as --keep 30d")
+	}
+	return keep, nil
 }
 
 func printPrunedBackup(cmd *cobra.Command, asJSON bool, done archive.Pruned) error {
