@@ -392,6 +392,19 @@ func TestRestoreOfOffsetsAndTheSettingsOfAQueue(t *testing.T) {
 	})
 }
 
+func TestRedriveSendsNoOtherRecordFromTheOffsetOfALetter(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		q := startQueueSite(t, withLetters+" --copy-records=false")
+		q.reject("failed", 0)
+		time.Sleep(2 * time.Minute)
+		q.run("topic delete jobs --execute", 0, ``)
+		q.run("topic create jobs", 0, ``)
+		q = queueIn(q.commands)
+		q.produce("unrelated")
+		q.run("share redrive workers", 1, `0 letters sent.*the record at its offset is newer`)
+	})
+}
+
 // A restore uses offsets again, so two different jobs can have equal letters.
 func TestRedriveTellsANewJobFromADuplicate(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {

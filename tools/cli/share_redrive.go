@@ -37,8 +37,8 @@ gregor-deliver-at still cannot be read.
 
 A killed or replaced run can leave up to 10,000 aborted records, which groups with read_uncommitted get.
 A redrive during a backup, or just before a failover, may be repeated in the other cluster. A second
-letter for the same job counts as a duplicate only within 100,000 letters. If a topic was created again,
-leave out older letters without a copy with --since, because their offsets now belong to other records.
+letter for the same job counts as a duplicate only within 100,000 letters. A letter without a copy is
+unsendable if the record at its offset is over a minute newer, as in a topic that was created again.
 The user needs Describe and DescribeConfigs on the group, Read and Write on its topics, Read on the
 dead-letter topic, Create, Read and Write on DEAD-LETTER-TOPIC.redriven, and Write on the transactional
 id GROUP.gregor-redrive.`,

@@ -5,15 +5,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/jobformat"
 	"github.com/gregorbroker/gregor/tools/admin"
 	"github.com/gregorbroker/gregor/tools/human"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
-	"maps"
-	"slices"
 )
 
 // redrive is one run of gregor share redrive.
@@ -204,6 +207,9 @@ func (r *redrive) take(ctx context.Context, l *letter) error {
 	return nil
 }
 
+// maxClockDifference is the time by which the clock of a producer may be ahead of the broker that writes a letter.
+const maxClockDifference = time.Minute
+
 // recordOf returns the record to send for a letter. If there is a problem, the letter is unsendable.
 func (r *redrive) recordOf(ctx context.Context, l *letter) (record *kgo.Record, problem, err error) {
 	record = l.record()
@@ -220,6 +226,9 @@ func (r *redrive) recordOf(ctx context.Context, l *letter) (record *kgo.Record, 
 			return record, errors.New("the letter has no copy, and the record is deleted"), nil
 		} else if err != nil {
 			return nil, nil, err
+		}
+		if original.Timestamp.Sub(l.stored.Timestamp) > maxClockDifference {
+			return record, errors.New("the letter has no copy, and the record at its offset is newer, as in a topic that was created again"), nil
 		}
 		record.Key, record.Value, record.Headers = original.Key, original.Value, original.Headers
 	}
