@@ -13,8 +13,6 @@ import (
 	"github.com/jcmturner/gokrb5/v8/client"
 	"github.com/jcmturner/gokrb5/v8/keytab"
 	"github.com/jcmturner/gokrb5/v8/messages"
-
-	"github.com/gregorbroker/gregor/protocol/configs"
 )
 
 // Credentials say how a client proves its identity to the KDC. With both a ticket cache and a keytab, the cache is
@@ -23,6 +21,8 @@ type Credentials struct {
 	Principal   string // may be "" with a ticket cache
 	Keytab      string // path; "" for none
 	TicketCache string // path of a file that kinit has written; "" for none
+	// CacheMustBeOwn is for a ticket cache in a directory where any user can create it, and so choose who logs in.
+	CacheMustBeOwn bool
 }
 
 // kdcClient requests tickets from the KDC. It reads the credentials again for each one, so they may be replaced.
@@ -88,9 +88,9 @@ func (k *kdcClient) grantingTicket() (*ticket, error) {
 
 func (k *kdcClient) fromCache() (*ticket, error) {
 	path := k.who.TicketCache
-	raw, err := configs.ReadRegularFile(path, maxFileBytes)
+	raw, err := readTicketCache(path, k.who.CacheMustBeOwn)
 	if err != nil {
-		return nil, fmt.Errorf("%w: run kinit -c FILE:%s", err, path)
+		return nil, err
 	}
 	owner, granting, err := parseTicketCache(raw, time.Now())
 	if err != nil {

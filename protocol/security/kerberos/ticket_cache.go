@@ -2,11 +2,14 @@ package kerberos
 
 import (
 	"errors"
+	"fmt"
+	"io"
 	"time"
 
 	"github.com/jcmturner/gokrb5/v8/types"
 
 	"github.com/gregorbroker/gregor/internal/bytereader"
+	"github.com/gregorbroker/gregor/protocol/configs"
 )
 
 // Limits of a principal's name in a ticket cache. Real names are far below them.
@@ -16,6 +19,23 @@ const (
 )
 
 var errDamagedCache = errors.New("the ticket cache is damaged")
+
+// readTicketCache asks the open file for its owner, so that nobody can replace the file after the check.
+func readTicketCache(path string, mustBeOwn bool) ([]byte, error) {
+	f, err := configs.OpenRegularFile(path, maxFileBytes)
+	if err != nil {
+		return nil, fmt.Errorf("%w: run kinit -c FILE:%s", err, path)
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return nil, err
+	}
+	if mustBeOwn && !isOwn(info) {
+		return nil, fmt.Errorf("%s belongs to another user: run kinit -c FILE:PATH with a path of your own, and set KRB5CCNAME to it", path)
+	}
+	return io.ReadAll(f)
+}
 
 // parseTicketCache returns the principal of a ticket cache, and its ticket-granting ticket. The ticket is nil if none
 // is valid at the time now. The reader of gokrb5 is not used: it allocates as many elements as the file announces.

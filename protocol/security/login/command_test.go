@@ -4,6 +4,8 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
+	"errors"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -63,5 +65,30 @@ func TestASlowReadOfTheStoresDelaysNoOtherConnection(t *testing.T) {
 	finishUnreadable := connect()
 	if err := finishUnreadable(nil); err != nil {
 		t.Errorf("the slow read has replaced the later one: %v", err)
+	}
+}
+
+func TestARevocationListOfLibrdkafkaAppliesToBrokers(t *testing.T) {
+	ca, err := certs.NewCA("ca")
+	if err != nil {
+		t.Fatal(err)
+	}
+	good, goodErr := ca.Issue("good", nil)
+	revoked, revokedErr := ca.Issue("revoked", nil)
+	lists := filepath.Join(t.TempDir(), "ca.crl")
+	props := map[string]string{"security.protocol": "SSL", "ssl.crl.location": lists, "ssl.endpoint.identification.algorithm": "none",
+		"ssl.ca.pem": string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: ca.Cert.Raw}))}
+	if err := errors.Join(goodErr, revokedErr, ca.WriteRevocationList(lists, time.Hour, revoked), AddJavaKeys(props)); err != nil {
+		t.Fatal(err)
+	}
+	security, err := Command(props)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, broker := range []*certs.Identity{good, revoked} {
+		err := security.ClientTLS("localhost").VerifyConnection(tls.ConnectionState{PeerCertificates: []*x509.Certificate{broker.Cert}})
+		if (err == nil) != (broker == good) {
+			t.Errorf("%v: %v", broker.Cert.Subject, err)
+		}
 	}
 }

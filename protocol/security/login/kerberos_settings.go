@@ -95,7 +95,9 @@ func (s scope) kerberosLogin(chosenBy string) (*kerberosLogin, error) {
 		l.Keytab = cmp.Or(pathOf(m.Options["keyTab"]), l.config.DefaultKeytab())
 	}
 	if strings.EqualFold(m.Options["useTicketCache"], "true") {
-		l.TicketCache = pathOf(cmp.Or(m.Options["ticketCache"], env.Get("KRB5CCNAME"), fmt.Sprint("/tmp/krb5cc_", os.Getuid())))
+		chosen := cmp.Or(m.Options["ticketCache"], env.Get("KRB5CCNAME"))
+		l.TicketCache = pathOf(cmp.Or(chosen, fmt.Sprint("/tmp/krb5cc_", os.Getuid())))
+		l.CacheMustBeOwn = chosen == ""
 	}
 	return l, nil
 }

@@ -17,9 +17,10 @@ import (
 // verificationKey is librdkafka's switch for the check of a server's certificate. Java has none.
 const verificationKey = "enable.ssl.certificate.verification"
 
-// javaNames has the keys of librdkafka that differ from Java's only in their names.
+// javaNames has the keys of librdkafka that differ from Java's or gregor's only in their names.
 var javaNames = map[string]string{
 	"metadata.broker.list":                         "bootstrap.servers",
+	"ssl.crl.location":                             "gregor.ssl.crl.location",
 	"sasl.mechanisms":                              "sasl.mechanism",
 	"sasl.oauthbearer.client.id":                   "sasl.oauthbearer.client.credentials.client.id",
 	"sasl.oauthbearer.client.secret":               "sasl.oauthbearer.client.credentials.client.secret",
