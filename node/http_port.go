@@ -3,7 +3,6 @@ package node
 import (
 	"go.uber.org/zap"
 
-	"github.com/gregorbroker/gregor/node/config"
 	"github.com/gregorbroker/gregor/node/monitor"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
@@ -43,9 +42,8 @@ func (n *Node) newHTTPServer() (open func() error) {
 			NeedsToken: func() bool { return n.cfg.MetricsNeedToken(n.presentConfig()) },
 			Profiles:   n.cfg.Values.Bool(prop.GregorHTTPPprofEnable), Logger: n.log})
 		n.log.Info("HTTP port", zap.Stringer("bound", l.Addr()))
-		if n.cfg.MetricsNeedToken(n.cfg.Values) && !config.HasMetricsToken(n.cfg.Values) {
-			n.log.Warn("Nobody can read /metrics, because it names topics and groups, and this node restricts access: " +
-				"set gregor.http.metrics.token, and give that token to Prometheus")
+		for _, warning := range n.cfg.HTTPWarnings() {
+			n.log.Warn(warning)
 		}
 		go func() {
 			defer close(served)

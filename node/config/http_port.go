@@ -56,6 +56,15 @@ func (n *Node) MetricsNeedToken(v *configs.Values) bool {
 	return HasMetricsToken(v) || n.HidesNames(v) && !v.Bool(prop.GregorHTTPAllowAnonymous)
 }
 
+// HTTPWarnings reports an HTTP port whose metrics nobody can read.
+func (n *Node) HTTPWarnings() []string {
+	if n.Values.String(prop.GregorHTTPListener) == "" || !n.MetricsNeedToken(n.Values) || HasMetricsToken(n.Values) {
+		return nil
+	}
+	return []string{"Nobody can read /metrics, because it names topics and groups, and this node restricts access: " +
+		"set gregor.http.metrics.token, and give that token to Prometheus"}
+}
+
 // refuseHTTPSecurity returns an error if the HTTP port would have less protection than the operator intends.
 func (n *Node) refuseHTTPSecurity() error {
 	key := prop.GregorHTTPMetricsToken

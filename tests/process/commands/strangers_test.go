@@ -108,6 +108,9 @@ func TestSecuredImageGivesStrangersNoName(t *testing.T) {
 		"sasl.jaas.config="+rig.PlainModule+`username="alice" password="secret";`)
 	metrics := "http://" + at[2] + "/metrics"
 
+	check := launchWith(t, append([]string{"env", "-i", "KAFKA_LOG_DIRS=" + dir}, variables...), "server", "--from-env", "--check")
+	check.AwaitOutput("Warning: Nobody can read /metrics")
+	check.AwaitExit(0)
 	p := fromEnv(t, dir, variables...)
 	p.AwaitOutput("Kafka Server started", "set gregor.http.metrics.token")
 	useCluster(t, clientFile)

@@ -53,7 +53,7 @@ func (f serverFlags) checkConfiguration(out io.Writer, file string) error {
 		cfg, web, err := s.check(zap.NewNop())
 		if invalid = err; cfg != nil {
 			c.Warnings, c.Quorum = append(append(c.Warnings, cfg.MissingValues()...), web.warnings()...), s.describeQuorum(cfg)
-			c.Warnings = append(c.Warnings, node.CheckJMX(cfg)...)
+			c.Warnings = append(append(c.Warnings, node.CheckJMX(cfg)...), cfg.HTTPWarnings()...)
 			doubts, unusable := node.CheckMetadata(context.Background(), node.Options{Config: cfg})
 			tolerated, unenforced := node.CheckRestrictions(node.Options{Config: cfg})
 			c.Warnings = append(append(c.Warnings, doubts...), tolerated...)
