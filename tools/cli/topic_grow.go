@@ -30,10 +30,8 @@ func newTopicGrowCommand(o *Options, named cobra.PositionalArgs, complete cobra.
 	var g topicGrowth
 	cmd := &cobra.Command{
 		Use: "add-partitions TOPIC... --to NUMBER", Short: "Increase the partition count; keys may then map to different partitions", Args: named,
-		Long: `Increase the partition count. Keys may then map to different partitions.
-
-That breaks the order of a queue, so such a topic needs a yes at a terminal, or
---confirm-reordering. --execute alone is not enough.`,
+		Long: `A key that moves breaks the order of a queue. A topic that a queue reads in order therefore needs
+a yes at a terminal, or --confirm-reordering. --execute alone is not enough.`,
 		Example: "  gregor topic add-partitions orders --to 24 -b broker:9092", ValidArgsFunction: complete,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if g.to < 1 {

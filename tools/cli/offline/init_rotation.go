@@ -42,8 +42,7 @@ var rotationSteps = map[string]map[setup.Step]string{
 	},
 }
 
-const passwordRotated = "The rotation is complete: the old password is refused. " +
-	"Connections that are already open continue."
+const passwordRotated = "The rotation is complete: the old password is refused."
 
 // cancelSteps replace rotationSteps with --cancel.
 var cancelSteps = map[setup.Step]string{
