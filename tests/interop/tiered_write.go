@@ -167,11 +167,12 @@ func (r *tiers) trim(topic string) {
 	})
 }
 
-// awaitSizeLimit waits until retention.bytes has deleted all remote segments that it may delete.
+// awaitSizeLimit sets retention.bytes, and waits until it has deleted all remote segments that it may delete.
 func (r *tiers) awaitSizeLimit(leader *node.Server, topic string) {
 	cl := r.kgo()
 	defer cl.Close()
 	r.awaitCopied(cl, leader, topic)
+	r.configure(topic, "retention.bytes", fmt.Sprint(tieredSizeLimit))
 	r.soon(func() {
 		active, err := os.Stat(segmentsOf(leader, topic, 0)[0])
 		r.check(err)
