@@ -68,6 +68,10 @@
 // the rest itself, waits until the source's groups are empty, and with --fence closes the source. It opens the copies
 // when the source has not changed for a second, and fails if a log end has moved since.
 //
+// A failover can keep a part of a transaction. Unlike a restore, it cannot leave records out, because consumers may have
+// read them. Holding records back would not help: the transactions of several producers overlap, so no set of log ends
+// divides them all, and one partition that lags would stop the copies of all others.
+//
 // A topic with the step "demoting" may still contain records of its own. One with "replacing" is unused, and about to
 // be deleted for a copy.
 //
