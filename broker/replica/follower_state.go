@@ -4,10 +4,11 @@ import (
 	"errors"
 	"time"
 
+	"go.uber.org/zap"
+
 	"github.com/gregorbroker/gregor/broker/replica/disks"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/partlog"
-	"go.uber.org/zap"
 )
 
 // These methods give a fetcher the state of its partition. Unlike those of follower_log.go, they change no records.
@@ -17,6 +18,11 @@ func (f *Following) Log() *partlog.Log { return f.Partition.log.Load() }
 
 // Open opens the log if necessary.
 func (f *Following) Open() (*partlog.Log, error) { return f.Partition.opened() }
+
+// AwaitsRemoval reports whether Open would wait until the logs of a deleted topic with this name are synced and removed.
+func (f *Following) AwaitsRemoval() bool {
+	return f.Partition.m.opts.Logs.Retired.IsQueued(f.Partition.TP())
+}
 
 // ColdForAppend reports whether an append would first have to create or load files.
 func (f *Following) ColdForAppend() bool {

@@ -180,6 +180,13 @@ func (g *Register) Finish() error {
 	return errors.Join(errs...)
 }
 
+// IsQueued reports whether opening a partition would first have to remove an earlier folder with its name.
+func (g *Register) IsQueued(tp ids.TopicPartition) bool {
+	g.s.mu.Lock()
+	defer g.s.mu.Unlock()
+	return len(g.queuedIn[tp]) > 0
+}
+
 // finishPartition returns when no folder of a removed partition has the name tp, or if that is not possible now.
 func (g *Register) finishPartition(tp ids.TopicPartition, finishIn func(*Dir) error) error {
 	g.s.mu.Lock()

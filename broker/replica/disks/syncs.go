@@ -32,8 +32,8 @@ type syncQueue struct {
 	committing    bool
 	checkpointing bool
 
-	overflow []SyncRequest // see syncAlone
-	sharing  bool
+	overflow []SyncRequest         // see syncAlone
+	shared   map[*partlog.Log]bool // the logs in overflow or in the running sync; nil unless syncOverflow runs
 }
 
 // journaledRequest is a request whose tail is in the journal's frame.

@@ -11,7 +11,7 @@ import (
 
 // A partition is cold if its log must first be opened, or if its files must be created or loaded before an append. This takes
 // from 0.1 ms to several ms, and all other partitions of the fetcher wait meanwhile, with their producers. So only a few cold
-// partitions are handled between two requests, and no append whose indexes have left the page cache. The others leave the
+// partitions are handled between two requests, and none for which coldJob.isSlow is true. The others leave the
 // fetch session, and are handled in the background.
 const (
 	maxColdPerRequest = 64
@@ -29,6 +29,14 @@ type coldJob struct {
 	highWatermark, logStart ids.Offset
 	arrival                 int64
 	err                     error
+}
+
+// isSlow reports whether even one such job would delay the other partitions too much.
+func (j *coldJob) isSlow() bool {
+	if j.records == nil {
+		return j.fp.AwaitsRemoval()
+	}
+	return j.fp.Log().AppendNeedsDisk()
 }
 
 // coldQueue has the cold partitions of a fetcher.
@@ -49,7 +57,7 @@ func (f *fetcher) postpone(job coldJob) bool {
 	if appends && q.bytes > int(f.m.Config().Int(prop.ReplicaFetchResponseMaxBytes)) {
 		return false
 	}
-	if q.steps <= maxColdPerRequest && !(appends && job.fp.Log().AppendNeedsDisk()) {
+	if q.steps <= maxColdPerRequest && !job.isSlow() {
 		return false
 	}
 	job.records = slices.Clone(job.records)

@@ -11,6 +11,8 @@ import (
 
 	"github.com/gregorbroker/gregor/broker/replica"
 	"github.com/gregorbroker/gregor/broker/replica/disks"
+	"github.com/gregorbroker/gregor/controller/records"
+	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/partlog"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
@@ -175,7 +177,7 @@ func TestFollowerFetchesDuringASyncOfTheFileSystem(t *testing.T) {
 			reported()
 			w.alter("t", "gregor.fsync.enable", "true")
 			g.volumeResults = make(chan error)
-			next := g.holdAfter(t, f, resp)
+			next, later := g.holdAfter(t, f, resp), make(chan int, 1)
 			g.held.Store(false)
 			for g.waiting.Load() > 0 {
 				g.end(nil)
@@ -188,6 +190,17 @@ func TestFollowerFetchesDuringASyncOfTheFileSystem(t *testing.T) {
 				if shared == 0 || alone+shared != partitions || reported() != alone {
 					t.Errorf("the request names %d partitions and removes %d; a full one names %d", alone, shared, reported())
 				}
+				successor := newFetcher(w.fetchers, 3) // as after a leader change
+				for _, fp := range f.parts {
+					successor.add(fp.Partition, 0)
+				}
+				go func() {
+					req, _ := successor.nextRequest(0)
+					later <- count(req)
+				}()
+				if synctest.Wait(); len(later) == 0 {
+					t.Error("another fetcher waits for the sync of the file system")
+				}
 			}
 			g.volumeResults <- result
 			close(g.volumeResults)
@@ -197,6 +210,39 @@ func TestFollowerFetchesDuringASyncOfTheFileSystem(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A topic that is created again waits until its deleted logs are synced and removed. The fetcher's other partitions do not.
+func TestFollowerFetchesWhileADeletedTopicIsRemoved(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, g := gatedTopic(t, 1)
+		w.alter("t", "gregor.fsync.enable", "true")
+		following := replica.Following{Partition: mustGet(t, w.m)}
+		if _, err := following.Replicate(batchAt(0), 0, 0, 0); err != nil {
+			t.Fatal(err)
+		}
+		g.held.Store(true)
+		go w.apply(&records.RemoveTopicRecord{TopicID: idOf("t", 1)}, &records.TopicRecord{Name: "t", TopicID: idOf("t", 2)},
+			&records.PartitionRecord{TopicID: idOf("t", 2), Replicas: []ids.NodeID{2, 1}, ISR: []ids.NodeID{2, 1}, Leader: 2,
+				Directories: make([]ids.DirectoryID, 2)})
+		synctest.Wait()
+		f, next := newFetcher(w.fetchers, 2), make(chan *kmsg.FetchRequest, 1)
+		f.add(mustGet(t, w.m), 0)
+		go func() {
+			req, _ := f.nextRequest(0)
+			next <- req
+		}()
+		if synctest.Wait(); len(next) == 0 {
+			t.Fatal("the fetcher waits for the removal")
+		}
+		g.held.Store(false)
+		g.end(nil)
+		f.startCold(func() {})
+		synctest.Wait()
+		if req, _ := f.nextRequest(0); req == nil || req.Topics[0].TopicID != idOf("t", 2) {
+			t.Errorf("after the removal, the request is %+v", req)
+		}
+	})
 }
 
 // A follower syncs its truncations at the same time. It fetches its other partitions meanwhile, and a truncated one
