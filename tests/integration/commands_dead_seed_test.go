@@ -41,15 +41,21 @@ func TestCoordinatorsAreFoundWhileABootstrapBrokerIsDown(t *testing.T) {
 	})
 }
 
-// Once the cluster has fenced a broker that hangs, a command does not wait for it, although it is a bootstrap server.
+// Once the cluster has fenced a broker that hangs, a command does not wait for it, although it is a bootstrap server. A
+// command that runs for long still finds the cluster through that broker.
 func TestCommandsLeaveOutABootstrapBrokerThatHangs(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
-		c := rig.Start(t, rig.Options{Nodes: 3})
+		c := rig.Start(t, rig.Options{Nodes: 2, Controllers: 1})
 		addresses := c.Addrs()
 		c.Stop(2)
+		c.Until("the fencing", func() bool {
+			m, err := admin.MetadataRequest(nil).RequestWith(c.Ctx, c.Client)
+			return err == nil && len(m.Brokers) == 1
+		})
 		var hung atomic.Int32
+		var hasReturned atomic.Bool
 		connect := func(ctx context.Context, address string) (net.Conn, error) {
-			if address != addresses[1] {
+			if address != addresses[1] || hasReturned.Load() {
 				return c.Dial(ctx, address)
 			}
 			hung.Add(1)
@@ -65,8 +71,13 @@ func TestCommandsLeaveOutABootstrapBrokerThatHangs(t *testing.T) {
 			_, err := admin.MetadataRequest(nil).RequestWith(c.Ctx, cl)
 			c.Must(err)
 		}
-		if hung.Load() > 0 || len(cl.SeedBrokers()) != 2 {
-			t.Errorf("%d connections to the broker that hangs, and %d seeds", hung.Load(), len(cl.SeedBrokers()))
+		if hung.Load() > 0 {
+			t.Errorf("%d connections to the broker that hangs", hung.Load())
 		}
+		c.Restart(2)
+		hasReturned.Store(true)
+		c.Kill(1)
+		_, err = admin.MetadataRequest(nil).RequestWith(c.Ctx, cl)
+		c.Must(err)
 	})
 }

@@ -32,6 +32,9 @@ const (
 	// recheckDelay is the time after a failed connection at which the address is checked. By then the client has
 	// usually asked another broker, or the command has ended with the error.
 	recheckDelay = 700 * time.Millisecond
+	// avoidTime is the time for which clients skip the bootstrap addresses that the cluster has not listed. kgo asks any of
+	// them now and then, and waits 20 s for one that hangs. Most commands end sooner; the others may need these addresses.
+	avoidTime = 5 * time.Second
 )
 
 // connector opens the connections of a client, and explains why they fail. kgo often tries again without a word,
@@ -41,13 +44,18 @@ type connector struct {
 	bootstrap []string
 	o         Options // without a Notice, it checks no address again
 
-	// Check sets these two, before any client exists.
-	seeds  []string // replace the bootstrap addresses, unless they are nil
-	outage *outage  // nil unless the quorum was missing
+	// Check sets these, before any client exists.
+	avoided      []string // see greeting.unlisted
+	avoidedUntil time.Time
+	seeds        []string // replace the bootstrap addresses, unless they are nil
+	outage       *outage  // nil unless the quorum was missing
 
 	checking sync.Map // addresses for which a recheck is pending
 	told     sync.Map // addresses about which a notice was given
 }
+
+// errUnlisted is an error of dialing, after which kgo asks another broker.
+var errUnlisted = &net.OpError{Op: "dial", Net: "tcp", Err: errors.New("the cluster does not list this bootstrap server")}
 
 // dialError says why a connection has failed, with the fix.
 type dialError struct {
@@ -94,6 +102,9 @@ func (c *connector) describe(address, problem, fix string) string {
 func (c *connector) dial(ctx context.Context, _, address string) (net.Conn, error) {
 	if err := c.outage.refuse(address); err != nil {
 		return nil, err
+	}
+	if slices.Contains(c.avoided, address) && time.Now().Before(c.avoidedUntil) {
+		return nil, errUnlisted
 	}
 	nc, err := c.dialer.Dial(ctx, address)
 	if err == nil && c.outage.lasts() {
@@ -204,20 +215,17 @@ type greeting struct {
 	brokers  []kmsg.MetadataResponseBroker
 }
 
-// liveSeeds returns the bootstrap addresses that are known to work. kgo asks any of its seeds now and then, and waits
-// 20 s for one that hangs. A controller lists no brokers, so the result is then nil.
-func (g *greeting) liveSeeds(bootstrap []string) []string {
-	if len(g.brokers) == 0 {
-		return nil
-	}
-	seeds := []string{g.address}
+// unlisted returns the bootstrap addresses whose brokers seem to be down. If the addresses are not the advertised ones,
+// only those count that check has tried before this one.
+func (g *greeting) unlisted(bootstrap []string) []string {
+	listed := map[string]bool{}
 	for _, b := range g.brokers {
-		address := net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
-		if address != g.address && slices.Contains(bootstrap, address) {
-			seeds = append(seeds, address)
-		}
+		listed[net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))] = true
 	}
-	return seeds
+	if !listed[g.address] {
+		bootstrap = bootstrap[:slices.Index(bootstrap, g.address)]
+	}
+	return slices.DeleteFunc(slices.Clone(bootstrap), func(address string) bool { return listed[address] })
 }
 
 // greet connects to an address. The caller must close the connection of the result.

@@ -40,12 +40,14 @@ func Check(ctx context.Context, d *conn.Dialer, bootstrap []string, o Options) (
 		return nil, err
 	}
 	defer g.nc.Close()
-	c.seeds = g.liveSeeds(bootstrap)
 	if g.forwards && !o.SkipQuorumCheck {
 		c.checkQuorum(ctx, g)
 	}
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
+	}
+	if len(g.brokers) > 0 && c.seeds == nil { // a controller lists no brokers
+		c.avoided, c.avoidedUntil = g.unlisted(bootstrap), time.Now().Add(avoidTime)
 	}
 	return &Cluster{c}, nil
 }

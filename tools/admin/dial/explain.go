@@ -113,6 +113,8 @@ func explainTLS(host string, err error) (problem, fix string) {
 	case strings.Contains(err.Error(), "tls: certificate required"), strings.Contains(err.Error(), "tls: bad certificate"), strings.Contains(err.Error(), "tls: unknown certificate authority"):
 		return "the broker requires a client certificate that it accepts",
 			"Set ssl.keystore.location to a certificate that the broker trusts"
+	case errors.As(err, new(*tls.CertificateVerificationError)):
+		return cause(err), "Replace the broker's certificate, or correct the files that this client checks it against"
 	}
 	return "", ""
 }
