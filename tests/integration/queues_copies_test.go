@@ -402,6 +402,7 @@ func TestRedriveSendsNoOtherRecordFromTheOffsetOfALetter(t *testing.T) {
 		q = queueIn(q.commands)
 		q.produce("unrelated")
 		q.run("share redrive workers", 1, `0 letters sent.*the record at its offset is newer`)
+		q.wantRedriven("--ignore-timestamps", 1, 0)
 	})
 }
 

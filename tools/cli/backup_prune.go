@@ -68,12 +68,15 @@ until you prune them.`,
 
 // parseKeep rejects the unit m, because a user who means months would lose nearly all runs.
 func parseKeep(text string) (time.Duration, error) {
-	if number, endsWithM := strings.CutSuffix(strings.TrimSpace(text), "m"); endsWithM {
+	if number, endsWithM := strings.CutSuffix(strings.ToLower(strings.TrimSpace(text)), "m"); endsWithM {
 		if n, err := strconv.ParseFloat(strings.TrimSpace(number), 64); err == nil && n > 0 {
 			return 0, human.Usage("--keep %vm may mean months or minutes: write %vd for months, or %vmin", n, 31*n, n)
 		}
 	}
 	keep, err := human.ParseDuration(text)
+	if err != nil && text != "" {
+		return 0, human.Usage("--keep %s: %v", human.Text(text), err)
+	}
 	if err != nil || keep < 0 {
 		return 0, human.Usage("say how long runs are kept, such as --keep 30d")
 	}

@@ -85,6 +85,7 @@ id GROUP.gregor-redrive.`,
 	f.StringVar(&until, "until", "", "only letters written before this `time`")
 	f.StringVar(&letter, "letter", "", "only the letter at this `partition:offset` of the dead-letter topic, whatever its cause")
 	f.Int64VarP(&r.Count, "count", "n", 0, "send at most this `number` of letters")
+	f.BoolVar(&r.IgnoreTimestamps, "ignore-timestamps", false, "send the record at the offset of a letter without a copy, even if it is newer than the letter")
 	f.BoolVar(&r.SkipUnsendable, "skip-unsendable", false, "exit with 0 although letters are unsendable")
 	f.StringVar(&r.LetterTopic, "dead-letter-topic", "", "`topic` with the letters (default: that of the group)")
 	return command.Acts(cmd)

@@ -7,7 +7,7 @@
 //	rules.go           user names for principals
 //	client.go          the client's side of a login
 //	tickets.go, kdc.go the tickets of a client, and how it gets them
-//	ticket_cache.go    the file that kinit writes
+//	ticket_cache.go    the file that kinit writes; owner_unix.go and owner_other.go say whether it is the user's own
 //	tokens.go          the messages of both sides (RFC 4121)
 //	config.go, keytab.go, name.go    krb5.conf, keytabs and principal names
 //

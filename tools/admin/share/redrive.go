@@ -227,8 +227,9 @@ func (r *redrive) recordOf(ctx context.Context, l *letter) (record *kgo.Record, 
 		} else if err != nil {
 			return nil, nil, err
 		}
-		if original.Timestamp.Sub(l.stored.Timestamp) > maxClockDifference {
-			return record, errors.New("the letter has no copy, and the record at its offset is newer, as in a topic that was created again"), nil
+		if !r.IgnoreTimestamps && original.Timestamp.Sub(l.stored.Timestamp) > maxClockDifference {
+			return record, errors.New("the letter has no copy, and the record at its offset is newer, as in a topic that was created again; " +
+				"if only the producer's timestamps are ahead, add --ignore-timestamps"), nil
 		}
 		record.Key, record.Value, record.Headers = original.Key, original.Value, original.Headers
 	}
@@ -255,6 +256,8 @@ type RedriveOptions struct {
 	Filter                 letterFilter
 	Count                  int64
 	DryRun, SkipUnsendable bool
+	// IgnoreTimestamps sends the record at the offset of a letter without a copy, even if it is newer than the letter.
+	IgnoreTimestamps bool
 	// Open returns another client of the cluster, for the transactions.
 	Open func(...kgo.Opt) (*kgo.Client, error)
 	// Warn gets a line for the user before the first letter is sent.
