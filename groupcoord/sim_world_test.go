@@ -222,8 +222,8 @@ func (s *sim) hear(b *simBroker, p int32) {
 	case !leads && b.told[p] != 0:
 		b.told[p] = 0
 		if gate := b.gates[p]; gate != nil {
-			close(gate)
 			b.gates[p] = nil
+			close(gate)
 		}
 		b.svc.Resign(p, ids.NoEpoch)
 	}
@@ -234,8 +234,8 @@ func (s *sim) hear(b *simBroker, p int32) {
 func (s *sim) openGates(b *simBroker) {
 	for p, gate := range b.gates {
 		if gate != nil {
-			close(gate)
 			b.gates[p] = nil
+			close(gate)
 		}
 	}
 	synctest.Wait()

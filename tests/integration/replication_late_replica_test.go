@@ -88,8 +88,8 @@ func TestFailoverLeavesNoStray(t *testing.T) {
 		producer := c.NewClient(kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite())
 		c.Must(producer.ProduceSync(c.Ctx, &kgo.Record{Topic: "t"}).FirstErr())
 		c.Kill(1)
-		c.Must(c.Heal())
 		c.write("t")
+		c.Must(c.Heal()) // only now, because the links still hold the response with the record
 		c.Restart(1)
 		c.Must(c.WaitInSync(c.Ctx))
 		c.Until("the truncation", func() bool { return c.Logged("Truncated records") > 0 })
