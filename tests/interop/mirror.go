@@ -186,9 +186,8 @@ func mirrorFromOldestRelease(t *c) {
 	defer m.end()
 	m.source = site{
 		Server: m.addOldKafka("2.1.1", map[string]string{
-			"listener.security.protocol.map": "PLAINTEXT:SASL_PLAINTEXT", "inter.broker.listener.name": "PLAINTEXT",
-			"sasl.enabled.mechanisms": "PLAIN", "sasl.mechanism.inter.broker.protocol": "PLAIN",
-			"listener.name.plaintext.plain.sasl.jaas.config": plainModule + ` required username="ann" password="secret" user_ann="secret";`,
+			"listener.security.protocol.map": "PLAINTEXT:SASL_PLAINTEXT", "sasl.enabled.mechanisms": "PLAIN",
+			"listener.name.plaintext.plain.sasl.jaas.config": plainModule + ` required user_ann="secret";`,
 		}),
 		opts:     []kgo.Opt{kgo.SASL(plain.Auth{User: "ann", Pass: "secret"}.AsMechanism())},
 		commands: m.saveFile("source.conf", "security.protocol=sasl_plaintext\nsasl.mechanisms=PLAIN\nsasl.username=ann\nsasl.password=secret\n"),

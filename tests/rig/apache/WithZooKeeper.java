@@ -30,9 +30,13 @@ public class WithZooKeeper {
         ServerCnxnFactory.createFactory(new InetSocketAddress(controller.getHost(), controller.getPort()), 10)
             .startup(new ZooKeeperServer(data, data, 3000));
 
+        // The broker connects to itself without SASL, because its SASL client needs Subject.getSubject, which Java 24 has disabled.
+        String withOwn = forClients + ",OWN://" + controller.getHost() + ":0";
+        String protocols = config.getProperty("listener.security.protocol.map", "PLAINTEXT:PLAINTEXT");
         List<String> all = new ArrayList<>(List.of(args));
         for (String setting : List.of("process.roles=", "controller.listener.names=", "broker.id=" + config.getProperty("node.id"),
-                "listeners=" + forClients, "advertised.listeners=" + forClients,
+                "listeners=" + withOwn, "advertised.listeners=" + withOwn, "inter.broker.listener.name=OWN",
+                "listener.security.protocol.map=" + protocols + ",OWN:PLAINTEXT",
                 "zookeeper.connect=" + controller.getAuthority(), "zookeeper.session.timeout.ms=60000")) {
             all.addAll(List.of("--override", setting));
         }
