@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -173,6 +174,9 @@ var durabilityMutants = []mutant.Mutant{
 		New:  "	if l.token == 0 || MUTANT {\n"}}},
 }
 
+// mutantSeeds limits the search for one mutant. A few need a rare order of events, and each change of the code moves their seeds.
+const mutantSeeds = 5 * enough
+
 // TestMutantsAreFound proves that random seeds find each mutant.
 func TestMutantsAreFound(t *testing.T) {
 	all := slices.Concat(mutants, durabilityMutants)
@@ -187,7 +191,7 @@ func TestMutantsAreFound(t *testing.T) {
 			if i >= len(mutants) {
 				test = "TestSyncedLogsSurviveFaults"
 			}
-			out, failed, err := mutant.Run(binary, m.Name, "-test.run=^"+test+"$", "-until-failure", "-seeds=0")
+			out, failed, err := mutant.Run(binary, m.Name, "-test.run=^"+test+"$", "-until-failure", fmt.Sprint("-seeds=", mutantSeeds))
 			_, found, isViolation := strings.Cut(out, ": seed ")
 			if err != nil || !failed || !isViolation {
 				t.Fatalf("not found: %v", err)
