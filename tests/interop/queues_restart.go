@@ -34,8 +34,12 @@ func jobsInRollingRestart(t *c) {
 			kinds[i] = "long"
 		}
 		jobs := r.jobs(n, n, kinds)
-		r.send(jobs)
+		// Java goes on fetching if a job arrives just as a poll begins, and then drops its answer as franz-go does. That is
+		// likely for the first response of a new JVM on busy cores, so the workers get their jobs later.
 		r.hire(n + 1)
+		r.awaitMembers()
+		time.Sleep(3 * time.Second) // no request shows when each worker has had a response
+		r.send(jobs)
 		for _, job := range jobs {
 			r.want[string(job.Value)] = times
 			r.awaitStart(job)
