@@ -18,7 +18,7 @@ func appendIndexed(t *testing.T, l *Log) {
 }
 
 func TestReadersOfTheNewestBatchDoNotSearchTheFile(t *testing.T) {
-	fsys := vfs.NewFaulty(vfs.NewMem())
+	fsys := vfs.NewFaulty(vfs.NewMem().WithRules(vfs.Ext4)) // Windows does not say what is cached, so each reader verifies
 	l := mustOpen(t, testOptions(fsys, testEnv(t), new(DefaultConfig())))
 	appendIndexed(t, l)
 	appendIndexed(t, l)

@@ -38,7 +38,7 @@ func readAsCrowd(t *testing.T, l *Log, from ids.Offset, want []byte) {
 }
 
 func TestManyReadersOfOneBatchShareARead(t *testing.T) {
-	fsys := vfs.NewFaulty(vfs.NewMem())
+	fsys := vfs.NewFaulty(vfs.NewMem().WithRules(vfs.Ext4)) // Windows does not say what is cached, so each reader verifies
 	l := mustOpen(t, testOptions(fsys, testEnv(t), new(DefaultConfig())))
 	want := appendSmall(t, l, 1)
 	readAsCrowd(t, l, 0, want)
