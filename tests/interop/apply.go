@@ -55,10 +55,11 @@ func applyToKafka(t *c) {
 		commands: m.saveFile("admin.conf", "security.protocol=sasl_plaintext\n"+
 			"sasl.mechanisms=SCRAM-SHA-512\nsasl.username=admin\nsasl.password=admin-secret\n"),
 	}
+	execute := []string{"--execute"}
 	apply := func(file, users, password string, wantPlan ...string) {
 		m.saveFile("password", password)
 		args := []string{"apply", m.saveFile("cluster.yaml", file+users), "--prune=users,acls,quotas,settings", "--scope=*"}
-		t.wants(m.runAt(kafka, append(slices.Clone(args), "--execute")...), wantPlan...)
+		t.wants(m.runAt(kafka, slices.Concat(args, execute)...), wantPlan...)
 		m.awaitSuccess(kafka, append(args, "--check"))
 		exported := m.runAt(kafka, "export")
 		before, after, _ := strings.Cut(file, "acls:")
@@ -70,7 +71,11 @@ func applyToKafka(t *c) {
 	changed := strings.NewReplacer("partitions: 2", "partitions: 3", "86400000", "1000", "read, write", "read",
 		"producer_", "consumer_", "      cleanup.policy: compact,delete\n", "").Replace(appliedFile)
 	apply(appliedFile, shop, "first", `\+ user shop`)
+	_, err := m.exec(m.commandAt(kafka, "produce", "1.10", "-k", ":"), "key:value\n")
+	m.check(err)
+	execute = []string{"--execute", "--confirm-deletion", "1.10"}
 	apply(changed, shop, "second", "~ user shop: password", "1000 .*CAN DELETE RECORDS", "- acl .* WRITE", "- quota producer")
+	execute = []string{"--execute"}
 	apply(changed, "users: []", "", "- user shop")
 }
 

@@ -36,6 +36,7 @@ func (s *scriptServer) prepareStreams(who string) {
 	s.topic(in, 2)
 	s.fill(in, 0, 5, time.Now())
 	s.fill(in, 1, 3, time.Now())
+	s.topic("runs"+who+"-keys-repartition", 2) // gregor would give the group offsets in a topic that appears while it subscribes
 	s.write(who+".csv", in+",0,4\n")
 	for _, name := range []string{"runs", "waits", "one", "two", "three", "odd"} {
 		m := streamsmember.Member{Group: name + who, ID: "m", Topology: streamsmember.Counter(name+who, in)}
