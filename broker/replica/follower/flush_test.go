@@ -222,9 +222,10 @@ func TestFollowerFetchesWhileADeletedTopicIsRemoved(t *testing.T) {
 			t.Fatal(err)
 		}
 		g.held.Store(true)
-		go w.apply(&records.RemoveTopicRecord{TopicID: idOf("t", 1)}, &records.TopicRecord{Name: "t", TopicID: idOf("t", 2)},
+		delta := w.advance(&records.RemoveTopicRecord{TopicID: idOf("t", 1)}, &records.TopicRecord{Name: "t", TopicID: idOf("t", 2)},
 			&records.PartitionRecord{TopicID: idOf("t", 2), Replicas: []ids.NodeID{2, 1}, ISR: []ids.NodeID{2, 1}, Leader: 2,
 				Directories: make([]ids.DirectoryID, 2)})
+		go w.m.Apply(delta, w.img)
 		synctest.Wait()
 		f, next := newFetcher(w.fetchers, 2), make(chan *kmsg.FetchRequest, 1)
 		f.add(mustGet(t, w.m), 0)

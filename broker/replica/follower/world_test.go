@@ -54,6 +54,13 @@ func newWorldOn(t *testing.T, fs vfs.FS) *world {
 
 func (w *world) apply(recs ...records.Record) {
 	w.t.Helper()
+	d := w.advance(recs...)
+	w.m.Apply(d, w.img)
+}
+
+// advance changes the image, and returns the change for the broker.
+func (w *world) advance(recs ...records.Record) *image.Delta {
+	w.t.Helper()
 	d := image.NewDelta(w.img)
 	for _, r := range recs {
 		if err := d.Replay(r); err != nil {
@@ -61,7 +68,7 @@ func (w *world) apply(recs ...records.Record) {
 		}
 	}
 	w.img = d.Apply(image.Provenance{Last: ids.OffsetAndEpoch{Offset: w.img.Provenance.Last.Offset + 1}})
-	w.m.Apply(d, w.img)
+	return d
 }
 
 func idOf(name string, gen byte) ids.TopicID {
