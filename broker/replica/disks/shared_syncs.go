@@ -6,8 +6,8 @@ import "github.com/gregorbroker/gregor/storage/partlog"
 // all workers busy for seconds. So those that find a long queue share one sync of the file system. A later request
 // for such a log, as after a leader change, waits with them instead of occupying a worker.
 func (d *Disk) syncAlone(r SyncRequest) {
-	isShared := d.isShared(r.Log) || d.flushes.waiting() >= MaxParallelFlushes && d.mayShare(r.Log)
-	if !isShared {
+	overflows := d.flushes.waiting() >= MaxParallelFlushes && d.mayShare(r.Log)
+	if !overflows && !d.isShared(r.Log) {
 		d.flush(r)
 		return
 	}

@@ -192,7 +192,8 @@ func (f *fetcher) nextRequest(now int64) (req *kmsg.FetchRequest, wait time.Dura
 		nextRetry = coldPoll
 	}
 	if len(named) == 0 && len(f.inSession) == 0 {
-		if f.endSession(); isBusy {
+		f.endSession()
+		if isBusy {
 			return nil, nextRetry
 		}
 		return nil, f.retryDelayed(now) // again, because namedPartitions delays partitions whose log cannot be opened
