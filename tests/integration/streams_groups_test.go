@@ -158,6 +158,47 @@ func TestInternalTopicsOfStreamsAreCreatedAsTheMember(t *testing.T) {
 	})
 }
 
+func TestNewTopologyRaisesTheRetentionOfItsChangelog(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		c := startForStreams(t, rig.Options{Nodes: 1,
+			Users: []rig.User{{Name: "admin", Password: "secret", Super: true}, {Name: "app", Password: "secret"}, {Name: "reader", Password: "secret"}},
+			ACLs: []rig.ACL{{User: "*", Operation: "Read", Resource: "Group", Name: "*"}, {User: "*", Operation: "Describe", Resource: "Topic", Name: "*"},
+				{User: "app", Operation: "Create", Resource: "Topic", Name: "log"}, {User: "app", Operation: "AlterConfigs", Resource: "Topic", Name: "log"}}})
+		login := func(user string) *streamsClient {
+			return newStreamsClient(c, kgo.SASL(scram.Auth{User: user, Pass: "secret"}.AsSha256Mechanism()))
+		}
+		admin, app, reader := login("admin"), login("app"), login("reader")
+		run := func(as *streamsClient, retention string) {
+			t.Helper()
+			m := as.member("app", "m", kmsg.TopicInfo{Topic: "log", Configs: []kmsg.TopicInfoConfig{{Key: "retention.ms", Value: retention}}})
+			m.await("active=2")
+			m.next.MemberEpoch = -1
+			c.Must(kerr.ErrorForCode(m.beat()))
+		}
+		want := func(step, retention string) {
+			t.Helper()
+			time.Sleep(time.Second) // the broker applies any change in this virtual time
+			described, err := admin.DescribeTopicConfigs(c.Ctx, "log")
+			c.Must(err)
+			i := slices.IndexFunc(described[0].Configs, func(e kadm.Config) bool { return e.Key == "retention.ms" })
+			if got := described[0].Configs[i].MaybeValue(); got != retention {
+				t.Fatalf("after %s, retention.ms is %s, want %s", step, got, retention)
+			}
+		}
+		run(app, "1000000")
+		run(app, "3000000")
+		want("a longer window", "3000000")
+		run(app, "2000000")
+		want("a shorter window", "3000000")
+		admin.configure(kmsg.ConfigResourceTypeTopic, "log", "retention.ms", "1500000")
+		want("a change by hand", "1500000")
+		run(app, "2000000")
+		want("a restart with the same topology", "1500000")
+		run(reader, "4000000")
+		want("a topology of a user without ALTER_CONFIGS", "1500000")
+	})
+}
+
 // Each setting is changed while its group has members.
 func TestSettingsAndMetricsOfStreamsGroups(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
