@@ -114,10 +114,19 @@ func (t *c) sameScript(ours, kafka *scriptServer, script string, call scriptCall
 	if withOurServer != reference {
 		t.log = append(t.log, "$ "+script+" "+call.args, "with Apache Kafka "+reference.String(), "with "+ours.sw.Name+" "+withOurServer.String())
 	}
-	if byName != withOurServer {
+	expected := withOurServer
+	if scripts.Find(script) != nil && isRejectedReset(call, withOurServer) {
+		expected.failed = true
+	}
+	if byName != expected {
 		t.log = append(t.log, "$ "+script+" "+call.args, "Kafka's script "+withOurServer.String(), "gregor called by its name "+byName.String())
 	}
-	return reference == withOurServer && withOurServer == byName
+	return reference == withOurServer && byName == expected
+}
+
+// isRejectedReset reports whether a script has printed an error instead of changing offsets. Only gregor's then exits with 1.
+func isRejectedReset(call scriptCall, p printed) bool {
+	return strings.Contains(call.args, "--reset-offsets") && strings.Contains(call.args, "--execute") && strings.Contains(p.text, "Error: ")
 }
 
 // arguments returns the arguments of a call.

@@ -68,6 +68,7 @@ func (c *call) reportResets(names []string, plans []*group.Reset, errs []error, 
 	for i, err := range errs {
 		if active, ok := errors.AsType[*group.ActiveError](err); ok {
 			c.printf("\nError: Assignments can only be reset if the group '%s' is inactive, but the current state is %s.\n", names[i], active.State)
+			c.failReset()
 		} else if err != nil {
 			failed = append(failed, groupError(names[i], len(names), err))
 		}
@@ -94,6 +95,7 @@ func (c *call) resetTargets(names []string) (map[string]group.Target, error) {
 				targets[name] = group.Target{Offsets: wanted}
 			} else if !c.has("all-groups") {
 				c.printf("\nError: No reset plan for group %s found.\n", name)
+				c.failReset()
 			}
 		}
 		if len(targets) == 0 && c.has("all-groups") {
@@ -229,6 +231,7 @@ func printResets(c *call, plans []*group.Reset, table func(rows [][]string)) {
 			switch {
 			case n.Err != nil:
 				c.printPartitionError(plan.Group, tp, n.Err)
+				c.failReset()
 				continue
 			case n.Offset != n.Requested:
 				c.warnf("WARN: New offset (%d) is outside the log of topic partition %s. Value will be set to %d\n", n.Requested, tp.String(), n.Offset)

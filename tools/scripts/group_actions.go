@@ -30,7 +30,8 @@ type terminalError struct{ error }
 type groupAction = func(context.Context, *call, *kgo.Client) error
 
 // runGroupAction connects and runs an action. It prints errors like Kafka's scripts. Those for consumer groups and share
-// groups then exit with 0, so programs can poll a group that does not exist yet. That for streams groups exits with 1.
+// groups then exit with 0, so programs can poll a group that does not exist yet. That for streams groups exits with 1,
+// and so does a failed reset.
 func (c *call) runGroupAction(ctx context.Context, kind string, action groupAction) error {
 	err := c.connectAndRun(ctx, kind, action)
 	if errors.As(err, new(usageError)) || errors.As(err, new(terminalError)) {
@@ -39,10 +40,21 @@ func (c *call) runGroupAction(ctx context.Context, kind string, action groupActi
 	for _, err := range each(err) {
 		c.printf("\nError: Executing %s group command failed due to %s\n", kind, exception(err, ""))
 	}
+	if err != nil {
+		c.failReset()
+	}
 	if ctx.Err() != nil || err != nil && kind == "streams" {
 		return errPrinted
 	}
 	return nil
+}
+
+// failReset lets a call that should change offsets exit with 1, unlike Kafka's script. Otherwise a program would start
+// its consumers at the old offsets.
+func (c *call) failReset() {
+	if c.has("reset-offsets") && c.has("execute") {
+		c.failed = true
+	}
 }
 
 func (c *call) connectAndRun(ctx context.Context, kind string, action groupAction) error {

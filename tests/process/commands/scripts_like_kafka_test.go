@@ -15,7 +15,7 @@ import (
 	"github.com/gregorbroker/gregor/tests/rig/faultproxy"
 )
 
-// The exit codes are those of the tools of Apache Kafka 4.3.1.
+// The exit codes are those of the tools of Apache Kafka 4.3.1, except that each failed reset exits with 1.
 func TestScriptsExitLikeKafkasIfSomethingIsMissing(t *testing.T) {
 	t.Parallel()
 	p := startForScripts(t, nil)
@@ -30,20 +30,21 @@ func TestScriptsExitLikeKafkasIfSomethingIsMissing(t *testing.T) {
 		{consumers + "--describe --group absent --members", 0, `Group absent not found`, `^$`},
 		{consumers + "--delete --group absent", 0, `could not be deleted`, `^$`},
 		{consumers + "--delete-offsets --group absent --topic a", 0, `\na +0 +Error: `, `^$`},
-		{consumers + reset + "--topic absent --to-latest", 0, `^\nError: `, `^$`},
-		{consumers + reset + "--topic a --to-datetime noon", 0, `Unparseable date`, `^$`},
-		{consumers + reset + "--topic a --by-duration soon", 0, `cannot be parsed`, `^$`},
+		{consumers + reset + "--topic absent --to-latest", 1, `^\nError: `, `^$`},
+		{consumers + "--reset-offsets --dry-run --group absent --topic absent --to-latest", 0, `^\nError: `, `^$`},
+		{consumers + reset + "--topic a --to-datetime noon", 1, `Unparseable date`, `^$`},
+		{consumers + reset + "--topic a --by-duration soon", 1, `cannot be parsed`, `^$`},
 		{consumers + reset + "--topic a --shift-by 1", 1, `^$`, `no current committed offset`},
 		{consumers + "--list --command-config absent.properties", 0, `^\nError: .*absent.properties`, `^$`},
 		{consumers + "--describe", 1, `^$`, `takes one of these options`},
 		{shares + "--describe --group absent", 0, `GroupIdNotFoundException`, `^$`},
 		{shares + "--delete --group absent", 0, `could not be deleted`, `^$`},
 		{shares + "--delete-offsets --group absent --topic a", 0, `Error: `, `^$`},
-		{shares + reset + "--topic absent --to-latest", 0, `^\nError: `, `UnknownTopicOrPartitionException`},
+		{shares + reset + "--topic absent --to-latest", 1, `^\nError: `, `UnknownTopicOrPartitionException`},
 		{streams + "--describe --group absent", 1, `GroupIdNotFoundException`, `^$`},
 		{streams + "--delete --group absent", 0, `could not be deleted`, `^$`},
 		{streams + "--delete-offsets --group absent --input-topic a", 0, `Error: `, `^$`},
-		{streams + reset + "--input-topic a --to-latest", 0, `not part of the group`, `^$`},
+		{streams + reset + "--input-topic a --to-latest", 1, `not part of the group`, `^$`},
 		{streams + reset + "--all-input-topics --to-latest", 1, `GroupIdNotFoundException`, `^$`},
 		{"kafka-topics.sh --describe --topic absent", 1, `does not exist`, `^$`},
 		{"kafka-get-offsets.sh --topic absent", 1, `^$`, `Could not match`},

@@ -34,7 +34,7 @@ func TestShareScripts(t *testing.T) {
 	p.run(groups+"--describe --group s").want(0, `\ns +a +0 +- +-\ns +a +1 +\d +\d\n`, `^Error: group s: a-0: `)
 	p.failOnly(kmsg.ListOffsets, "a", 0)
 	p.proxy.Inject(faultproxy.Fault{Key: kmsg.AlterShareGroupOffsets, Name: "b", Partitions: []int32{1}, Error: kerr.TopicAuthorizationFailed})
-	p.run(groups+"--reset-offsets --group s --topic a --topic b:1 --to-earliest --execute").want(0, `NEW-OFFSET\ns +a +1 +0\n$`, `a-0: .*\n.*b-1: \S+TopicAuthorizationException`)
+	p.run(groups+"--reset-offsets --group s --topic a --topic b:1 --to-earliest --execute").want(1, `NEW-OFFSET\ns +a +1 +0\n$`, `a-0: .*\n.*b-1: \S+TopicAuthorizationException`)
 	p.failOnly(kmsg.DeleteShareGroupOffsets, "b")
 	p.run(groups+"--delete-offsets --group s --topic a --topic b").want(0, `\na +Successful\nb +Error: `, `^$`)
 
