@@ -47,7 +47,7 @@ func TestCompaction(t *testing.T) {
 	w.fill("state")
 	w.produce("state -k :", "k:last\n")
 	slow := w.stallConsumer("state")
-	w.run("config set topic state cleanup.policy=compact", "")
+	w.run("config set topic state cleanup.policy=compact --execute", "")
 	const compacted = "^x+\nx+\nlast\n$" // one record of the sealed segments, and the active segment
 	w.await("consume state", compacted)
 	slow.Close()
@@ -74,7 +74,7 @@ func TestDeletionBesideASlowConsumer(t *testing.T) {
 	p := w.start(quickCleanup + " --override gregor.topic.undelete.ms=0")
 	w.fill("greetings")
 	slow := w.stallConsumer("greetings")
-	w.run("topic delete greetings", "deleted")
+	w.run("topic delete greetings --execute", "deleted")
 	w.writeGreeting()
 	w.readGreeting()
 	slow.Close()
