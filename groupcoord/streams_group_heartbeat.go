@@ -1,16 +1,15 @@
 package groupcoord
 
 import (
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/gregorbroker/gregor/groupcoord/modern"
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
 	"github.com/gregorbroker/gregor/groupcoord/streams"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // StreamsGroupHeartbeat handles versions 0–1. The reply comes with the internal topics that the
-// caller must create or compare, as in streams.Reply; the caller must not change their list.
+// caller must create; the caller must not change their list.
 func (s *Service) StreamsGroupHeartbeat(c Caller, req *kmsg.StreamsGroupHeartbeatRequest,
 	reply func(r *kmsg.StreamsGroupHeartbeatResponse, create []kmsg.CreateTopicsRequestTopic),
 ) {

@@ -5,15 +5,13 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/gregorbroker/gregor/broker/forward"
-	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/internal/distinct"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // missingInternalTopics is the status of a streams group whose internal topics do not exist yet.
@@ -27,11 +25,10 @@ const (
 
 // StreamsGroupHeartbeat, versions 0 and 1: with this request, members join a streams group, report their
 // tasks and leave the group (KIP-1071).
-// If the topology has internal topics that do not exist, the broker creates them as the client. In the same
-// way it raises the retention of existing changelogs for a new topology.
+// If the topology has internal topics that do not exist, the broker creates them as the client.
 //
 // v1: the acceptable recovery lag has 64 bits; the coordinator may ask for a description of the topology.
-func newStreamsGroupHeartbeat(g Groups, cluster *Cluster, creator *forward.InternalTopics, authorizer *Authorizer) Handle {
+func newStreamsGroupHeartbeat(g Groups, creator *forward.InternalTopics, authorizer *Authorizer) Handle {
 	return Typed(func(c *conn.Call, r *kmsg.StreamsGroupHeartbeatRequest) {
 		client := authorizer.of(c)
 		if refusal := checkStreamsHeartbeat(r, g.ServesStreams(), &client); refusal != nil {
@@ -39,37 +36,23 @@ func newStreamsGroupHeartbeat(g Groups, cluster *Cluster, creator *forward.Inter
 			return
 		}
 		origin := forward.OriginOf(c)
-		g.StreamsGroupHeartbeat(caller(c), r, func(resp *kmsg.StreamsGroupHeartbeatResponse, needed []kmsg.CreateTopicsRequestTopic) {
+		g.StreamsGroupHeartbeat(caller(c), r, func(resp *kmsg.StreamsGroupHeartbeatResponse, missing []kmsg.CreateTopicsRequestTopic) {
 			countJoin(c, r.Group, r.MemberEpoch == 0, resp.ErrorCode)
 			pauseRetry(c, resp.ErrorCode)
-			if len(needed) == 0 {
+			if len(missing) == 0 {
 				c.Reply(resp)
 				return
 			}
 			go func() { // the coordinator must not wait for the checks of many topics, or for the audit log
-				missing, extensions := compareInternalTopics(needed, cluster.Image())
 				if denied := client.deniedCreations(missing); len(denied) > 0 {
 					explainMissingTopics(resp, "Unauthorized to CREATE on topics "+listTopics(denied, ", ")+".")
 				} else if failures := creator.Create(missing, origin); len(failures) > 0 {
 					explainMissingTopics(resp, "Creation failed: "+listFailures(failures)+".")
 				}
 				c.Reply(resp)
-				creator.Extend(extensions, origin)
 			}()
 		})
 	})
-}
-
-// compareInternalTopics returns the topics that do not exist, and the changes that the others need.
-func compareInternalTopics(needed []kmsg.CreateTopicsRequestTopic, img *image.Image) (missing []kmsg.CreateTopicsRequestTopic, extensions []forward.Extension) {
-	for _, topic := range needed {
-		if img.Topics.ByName(topic.Topic) == nil {
-			missing = append(missing, topic)
-		} else if e, isNeeded := forward.ExtensionOf(topic, img.Configs.Topic(topic.Topic)); isNeeded {
-			extensions = append(extensions, e)
-		}
-	}
-	return missing, extensions
 }
 
 // checkStreamsHeartbeat returns the response to a heartbeat that must not reach the coordinator, or nil.

@@ -2,20 +2,17 @@ package streams
 
 import (
 	"fmt"
-	"slices"
 	"strings"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/groupcoord/modern"
 	"github.com/gregorbroker/gregor/groupcoord/streams/topology"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // Reply is the answer to a heartbeat.
 type Reply struct {
 	modern.Reply
-	// Create has the internal topics that the broker must create. For a new topology, it also has the existing
-	// changelogs, whose retention may be too short now. It must not be changed.
+	// Create has the internal topics that the broker must create. It must not be changed.
 	Create []kmsg.CreateTopicsRequestTopic
 	// Idle says that the answer contains nothing new and that no change is pending.
 	Idle     bool
@@ -40,9 +37,6 @@ const warmupReportInterval = 100
 func (c *change) reply(b *HeartbeatRequest, was holdings) Reply {
 	r, g, d := b.Req, c.g, c.draft
 	out := Reply{Create: c.currentLayout().Create, assigned: d.assigned, statuses: c.statuses(r.Version)}
-	if c.topology != g.topology {
-		out.Create = slices.Concat(out.Create, topology.ExistingChangelogs(c.topology.Topology, c.ctx.Image))
-	}
 	out.MemberID, out.Epoch = d.ID, d.epoch
 	// A member that reports other tasks than its own may have lost an answer. Kafka does not repeat the
 	// tasks then, and such a member misses them until its assignment changes again.

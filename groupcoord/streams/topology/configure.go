@@ -130,20 +130,6 @@ func checkInternalTopics(subs []*records.Subtopology, counts *partitionCounts) (
 	return create, status
 }
 
-// ExistingChangelogs returns the changelogs that the image has, with the settings that the topology gives them.
-func ExistingChangelogs(t *Topology, img modern.Image) (existing []kmsg.CreateTopicsRequestTopic) {
-	seen := map[string]bool{}
-	for i := range t.Subtopologies {
-		for _, changelog := range t.Subtopologies[i].StateChangelogTopics {
-			if _, exists := img.Topic(changelog.Name); exists && !seen[changelog.Name] && len(changelog.TopicConfigs) > 0 {
-				seen[changelog.Name] = true
-				existing = append(existing, creatable(changelog))
-			}
-		}
-	}
-	return existing
-}
-
 func creatable(t internalTopic) kmsg.CreateTopicsRequestTopic {
 	out := kmsg.CreateTopicsRequestTopic{Topic: t.Name, NumPartitions: t.Partitions, ReplicationFactor: cmp.Or(t.ReplicationFactor, -1)}
 	for _, c := range t.TopicConfigs {
