@@ -89,7 +89,8 @@ func refuseEmptying(ctx context.Context, cl *kgo.Client, name string) error {
 		case e.Key == prop.GregorDeletionProtection.Name() && strings.EqualFold(strings.TrimSpace(*e.Value), "true"):
 			return human.Usage("it is protected from deletion: set %s=false first", e.Key)
 		case e.Key == "cleanup.policy" && strings.Contains(*e.Value, "compact") && !strings.Contains(*e.Value, "delete"):
-			return human.Usage("brokers do not empty a topic that is only compacted: first set retention.ms=-1, retention.bytes=-1 and cleanup.policy=compact,delete")
+			return human.Usage("brokers do not empty a topic that is only compacted: run '%s' first, and set cleanup.policy=compact again afterwards",
+				"gregor config set topic "+name+" retention.ms=-1 retention.bytes=-1 cleanup.policy=compact,delete")
 		}
 	}
 	return err
