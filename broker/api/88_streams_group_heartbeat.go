@@ -5,13 +5,16 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gregorbroker/gregor/broker/forward"
-	"github.com/gregorbroker/gregor/internal/distinct"
-	"github.com/gregorbroker/gregor/protocol/configs"
-	"github.com/gregorbroker/gregor/protocol/conn"
-	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/broker/forward"
+	"github.com/gregorbroker/gregor/broker/liveconfig"
+	"github.com/gregorbroker/gregor/internal/distinct"
+	"github.com/gregorbroker/gregor/protocol/configs"
+	"github.com/gregorbroker/gregor/protocol/configs/prop"
+	"github.com/gregorbroker/gregor/protocol/conn"
+	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
 // missingInternalTopics is the status of a streams group whose internal topics do not exist yet.
@@ -25,20 +28,25 @@ const (
 
 // StreamsGroupHeartbeat, versions 0 and 1: with this request, members join a streams group, report their
 // tasks and leave the group (KIP-1071).
-// If the topology has internal topics that do not exist, the broker creates them as the client.
+// If the topology has internal topics that do not exist, the broker creates them as the client. After a
+// join, the broker also raises the retention of changelogs that keep records for less time than the topology needs.
 //
 // v1: the acceptable recovery lag has 64 bits; the coordinator may ask for a description of the topology.
-func newStreamsGroupHeartbeat(g Groups, creator *forward.InternalTopics, authorizer *Authorizer) Handle {
+func newStreamsGroupHeartbeat(g Groups, cluster *Cluster, config *liveconfig.Config, creator *forward.InternalTopics, authorizer *Authorizer) Handle {
 	return Typed(func(c *conn.Call, r *kmsg.StreamsGroupHeartbeatRequest) {
 		client := authorizer.of(c)
 		if refusal := checkStreamsHeartbeat(r, g.ServesStreams(), &client); refusal != nil {
 			c.Reply(refusal)
 			return
 		}
-		origin := forward.OriginOf(c)
+		origin, group := forward.OriginOf(c), r.Group
+		extensions := changelogExtensions(r.Topology, cluster, config)
 		g.StreamsGroupHeartbeat(caller(c), r, func(resp *kmsg.StreamsGroupHeartbeatResponse, missing []kmsg.CreateTopicsRequestTopic) {
 			countJoin(c, r.Group, r.MemberEpoch == 0, resp.ErrorCode)
 			pauseRetry(c, resp.ErrorCode)
+			if len(extensions) > 0 && resp.ErrorCode == 0 {
+				go creator.Extend(group, extensions, origin)
+			}
 			if len(missing) == 0 {
 				c.Reply(resp)
 				return
@@ -53,6 +61,27 @@ func newStreamsGroupHeartbeat(g Groups, creator *forward.InternalTopics, authori
 			}()
 		})
 	})
+}
+
+// changelogExtensions returns the changes that the existing changelogs of a topology need. Only a join has a topology.
+func changelogExtensions(topology *kmsg.StreamsGroupHeartbeatRequestTopology, cluster *Cluster, config *liveconfig.Config) (extensions []forward.Extension) {
+	if topology == nil {
+		return nil
+	}
+	img, defaultLagMs := cluster.Image(), config.Now().Long(prop.LogCleanerMinCompactionLagMs)
+	seen := map[string]bool{}
+	for _, s := range topology.Subtopologies {
+		for _, changelog := range s.StateChangelogTopics {
+			if seen[changelog.Topic] || img.Topics.ByName(changelog.Topic) == nil {
+				continue
+			}
+			seen[changelog.Topic] = true
+			if e, isNeeded := forward.ExtensionOf(changelog, img.Configs.Topic(changelog.Topic), defaultLagMs); isNeeded {
+				extensions = append(extensions, e)
+			}
+		}
+	}
+	return extensions
 }
 
 // checkStreamsHeartbeat returns the response to a heartbeat that must not reach the coordinator, or nil.

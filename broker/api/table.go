@@ -4,6 +4,9 @@ import (
 	"reflect"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"go.uber.org/zap"
+
 	"github.com/gregorbroker/gregor/broker/fetchsession"
 	"github.com/gregorbroker/gregor/broker/forward"
 	"github.com/gregorbroker/gregor/broker/liveconfig"
@@ -22,8 +25,6 @@ import (
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/sharegroup"
-	"github.com/twmb/franz-go/pkg/kmsg"
-	"go.uber.org/zap"
 )
 
 // Parts are the dependencies of all handlers. routes() passes to each constructor only the
@@ -200,7 +201,7 @@ func shareRoutes(p Parts) []route {
 // streamsRoutes lists the handlers of the keys of streams groups.
 func streamsRoutes(p Parts) []route {
 	return []route{
-		{apikey.StreamsGroupHeartbeat, newStreamsGroupHeartbeat(p.Groups, p.InternalTopics, p.Authorizer)},
+		{apikey.StreamsGroupHeartbeat, newStreamsGroupHeartbeat(p.Groups, p.Cluster, p.Config, p.InternalTopics, p.Authorizer)},
 		{apikey.StreamsGroupDescribe, inTurns(newStreamsGroupDescribe(p.Groups))},
 		{apikey.StreamsGroupTopologyDescriptionUpdate, newStreamsGroupTopologyDescriptionUpdate(p.Groups)},
 	}

@@ -1,6 +1,7 @@
 package forward
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math"
@@ -15,29 +16,33 @@ import (
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 )
 
-// retentionKeys are the settings with which Kafka Streams keeps the windows of a store, and the history of a versioned store.
-var retentionKeys = []string{prop.RetentionMs.Name(), prop.MinCompactionLagMs.Name()}
-
-// Extension changes the settings of one changelog.
+// Extension raises the times for which one changelog keeps its records.
 type Extension = kmsg.IncrementalAlterConfigsRequestResource
 
-// ExtensionOf returns the change with which an existing changelog keeps its records as long as a topology needs them.
-// It shortens no time, and leaves alone a key that the topic does not set.
-func ExtensionOf(wanted kmsg.CreateTopicsRequestTopic, current map[string]string) (e Extension, isNeeded bool) {
-	e = Extension{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: wanted.Topic}
-	for _, c := range wanted.Configs {
-		if slices.Contains(retentionKeys, c.Name) && c.Value != nil && isLonger(*c.Value, current[c.Name]) {
-			e.Configs = append(e.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: c.Name, Value: c.Value})
+// ExtensionOf returns the change with which an existing changelog keeps the windows or the history of its store. It
+// shortens no time. A topic that sets no retention.ms was not created for windows, so that key stays unset.
+func ExtensionOf(changelog kmsg.TopicInfo, current map[string]string, defaultLagMs int64) (e Extension, isNeeded bool) {
+	e = Extension{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: changelog.Topic}
+	for _, c := range changelog.Configs {
+		var kept string
+		switch c.Key {
+		case prop.RetentionMs.Name():
+			kept = current[c.Key]
+		case prop.MinCompactionLagMs.Name():
+			kept = cmp.Or(current[c.Key], strconv.FormatInt(defaultLagMs, 10))
+		}
+		if isLonger(c.Value, kept) {
+			e.Configs = append(e.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: c.Key, Value: &c.Value})
 		}
 	}
 	return e, len(e.Configs) > 0
 }
 
 // isLonger is false unless both values are times.
-func isLonger(wanted, current string) bool {
+func isLonger(wanted, kept string) bool {
 	wantedMs, wantedErr := parseRetention(wanted)
-	currentMs, currentErr := parseRetention(current)
-	return wantedErr == nil && currentErr == nil && wantedMs > currentMs
+	keptMs, keptErr := parseRetention(kept)
+	return wantedErr == nil && keptErr == nil && wantedMs > keptMs
 }
 
 func parseRetention(value string) (ms int64, err error) {
@@ -48,32 +53,41 @@ func parseRetention(value string) (ms int64, err error) {
 	return ms, err
 }
 
-// Extend sends the changes as the member, and waits for the controller's answer.
-func (t *InternalTopics) Extend(extensions []Extension, from Origin) {
-	for part := range slices.Chunk(extensions, maxRecords/len(retentionKeys)) {
-		if topic, err := t.extend(part, from); err != nil {
-			t.log.Warn("changelog of a streams group keeps records for less time than its topology needs; raise its retention.ms or min.compaction.lag.ms",
-				zap.String("topic", topic), zap.Error(err))
+// Extend sends the changes as the member, and waits for the controller's answer. The next join repeats a failed change.
+func (t *InternalTopics) Extend(group string, extensions []Extension, from Origin) {
+	const keysPerTopic = 2
+	for part := range slices.Chunk(extensions, maxRecords/keysPerTopic) {
+		codes, err := t.extend(part, from)
+		var needed []string
+		for _, e := range part {
+			refusal := kerr.ErrorForCode(codes[e.ResourceName])
+			if codes == nil || refusal != nil {
+				err = cmp.Or(err, refusal)
+				needed = append(needed, e.ResourceName+" "+e.Configs[0].Name+"="+strings.TrimSpace(*e.Configs[0].Value))
+			}
+		}
+		if err != nil {
+			t.log.Warn("Changelogs keep records for less time than their stores need, and were not changed; set these values, or grant the application ALTER_CONFIGS and restart it",
+				zap.String("group", group), zap.Int("count", len(needed)), zap.Strings("needed", needed[:min(len(needed), maxLoggedAtOnce)]), zap.Error(err))
 		}
 	}
 }
 
-// extend returns the first topic that was not changed, with the cause.
-func (t *InternalTopics) extend(extensions []Extension, from Origin) (topic string, _ error) {
+// extend returns the error code of each topic, or nil and the error of the request.
+func (t *InternalTopics) extend(extensions []Extension, from Origin) (codes map[string]int16, _ error) {
 	ctx, cancel := context.WithTimeout(context.Background(), t.client.o.RequestTimeout)
 	defer cancel()
 	resp, err := t.client.ForwardAs(ctx, from, &kmsg.IncrementalAlterConfigsRequest{Version: 1, Resources: extensions})
 	if err != nil {
-		return extensions[0].ResourceName, err
+		return nil, err
 	}
 	answer, ok := resp.(*kmsg.IncrementalAlterConfigsResponse)
 	if !ok {
-		return extensions[0].ResourceName, errors.New("the controller sent an unexpected response")
+		return nil, errors.New("the controller sent an unexpected response")
 	}
+	codes = map[string]int16{}
 	for _, r := range answer.Resources {
-		if r.ErrorCode != 0 {
-			return r.ResourceName, kerr.ErrorForCode(r.ErrorCode)
-		}
+		codes[r.ResourceName] = r.ErrorCode
 	}
-	return "", nil
+	return codes, nil
 }

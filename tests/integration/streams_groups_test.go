@@ -158,7 +158,7 @@ func TestInternalTopicsOfStreamsAreCreatedAsTheMember(t *testing.T) {
 	})
 }
 
-func TestNewTopologyRaisesTheRetentionOfItsChangelog(t *testing.T) {
+func TestJoinRaisesTheRetentionOfAChangelog(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
 		c := startForStreams(t, rig.Options{Nodes: 1,
 			Users: []rig.User{{Name: "admin", Password: "secret", Super: true}, {Name: "app", Password: "secret"}, {Name: "reader", Password: "secret"}},
@@ -190,12 +190,10 @@ func TestNewTopologyRaisesTheRetentionOfItsChangelog(t *testing.T) {
 		want("a longer window", "3000000")
 		run(app, "2000000")
 		want("a shorter window", "3000000")
-		admin.configure(kmsg.ConfigResourceTypeTopic, "log", "retention.ms", "1500000")
-		want("a change by hand", "1500000")
-		run(app, "2000000")
-		want("a restart with the same topology", "1500000")
 		run(reader, "4000000")
-		want("a topology of a user without ALTER_CONFIGS", "1500000")
+		want("a join without ALTER_CONFIGS", "3000000")
+		run(app, "4000000")
+		want("a join with ALTER_CONFIGS and the same topology", "4000000")
 	})
 }
 
