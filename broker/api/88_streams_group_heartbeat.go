@@ -39,13 +39,13 @@ func newStreamsGroupHeartbeat(g Groups, cluster *Cluster, config *liveconfig.Con
 			c.Reply(refusal)
 			return
 		}
-		origin, group := forward.OriginOf(c), r.Group
+		origin := forward.OriginOf(c)
 		extensions := changelogExtensions(r.Topology, cluster, config)
 		g.StreamsGroupHeartbeat(caller(c), r, func(resp *kmsg.StreamsGroupHeartbeatResponse, missing []kmsg.CreateTopicsRequestTopic) {
 			countJoin(c, r.Group, r.MemberEpoch == 0, resp.ErrorCode)
 			pauseRetry(c, resp.ErrorCode)
 			if len(extensions) > 0 && resp.ErrorCode == 0 {
-				go creator.Extend(group, extensions, origin)
+				creator.Extend(r.Group, extensions, origin)
 			}
 			if len(missing) == 0 {
 				c.Reply(resp)
@@ -69,13 +69,11 @@ func changelogExtensions(topology *kmsg.StreamsGroupHeartbeatRequestTopology, cl
 		return nil
 	}
 	img, defaultLagMs := cluster.Image(), config.Now().Long(prop.LogCleanerMinCompactionLagMs)
-	seen := map[string]bool{}
 	for _, s := range topology.Subtopologies {
 		for _, changelog := range s.StateChangelogTopics {
-			if seen[changelog.Topic] || img.Topics.ByName(changelog.Topic) == nil {
+			if img.Topics.ByName(changelog.Topic) == nil {
 				continue
 			}
-			seen[changelog.Topic] = true
 			if e, isNeeded := forward.ExtensionOf(changelog, img.Configs.Topic(changelog.Topic), defaultLagMs); isNeeded {
 				extensions = append(extensions, e)
 			}

@@ -2,8 +2,6 @@ package forward
 
 import (
 	"cmp"
-	"context"
-	"errors"
 	"math"
 	"slices"
 	"strconv"
@@ -53,8 +51,32 @@ func parseRetention(value string) (ms int64, err error) {
 	return ms, err
 }
 
-// Extend sends the changes as the member, and waits for the controller's answer. The next join repeats a failed change.
+// Extend starts to send the changes as the member, and returns at once. All members of a group name the same changelogs,
+// so it skips those that wait for the controller. The next join repeats a change that has failed or was skipped.
 func (t *InternalTopics) Extend(group string, extensions []Extension, from Origin) {
+	var due []Extension
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, e := range extensions {
+		if !t.extending[e.ResourceName] && len(t.extending) < maxAttempts {
+			t.extending[e.ResourceName] = true
+			due = append(due, e)
+		}
+	}
+	if len(due) == 0 {
+		return
+	}
+	go func() {
+		t.extendInParts(group, due, from)
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		for _, e := range due {
+			delete(t.extending, e.ResourceName)
+		}
+	}()
+}
+
+func (t *InternalTopics) extendInParts(group string, extensions []Extension, from Origin) {
 	const keysPerTopic = 2
 	for part := range slices.Chunk(extensions, maxRecords/keysPerTopic) {
 		codes, err := t.extend(part, from)
@@ -75,15 +97,10 @@ func (t *InternalTopics) Extend(group string, extensions []Extension, from Origi
 
 // extend returns the error code of each topic, or nil and the error of the request.
 func (t *InternalTopics) extend(extensions []Extension, from Origin) (codes map[string]int16, _ error) {
-	ctx, cancel := context.WithTimeout(context.Background(), t.client.o.RequestTimeout)
-	defer cancel()
-	resp, err := t.client.ForwardAs(ctx, from, &kmsg.IncrementalAlterConfigsRequest{Version: 1, Resources: extensions})
+	req := &kmsg.IncrementalAlterConfigsRequest{Version: 1, Resources: extensions}
+	answer, err := ask[*kmsg.IncrementalAlterConfigsResponse](t.client, req, &from)
 	if err != nil {
 		return nil, err
-	}
-	answer, ok := resp.(*kmsg.IncrementalAlterConfigsResponse)
-	if !ok {
-		return nil, errors.New("the controller sent an unexpected response")
 	}
 	codes = map[string]int16{}
 	for _, r := range answer.Resources {

@@ -47,7 +47,7 @@ func TestExtensionOnlyRaisesTheTimesOfAStore(t *testing.T) {
 	}
 }
 
-func TestWarningNamesTheRefusedChangelogsWithTheirValues(t *testing.T) {
+func TestOneWarningNamesTheRefusedChangelogsWithTheirValues(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		resp := &kmsg.IncrementalAlterConfigsResponse{Version: 1}
 		var extensions []Extension
@@ -63,8 +63,11 @@ func TestWarningNamesTheRefusedChangelogsWithTheirValues(t *testing.T) {
 		core, logs := observer.New(zap.WarnLevel)
 		topics := NewInternalTopics(c.client(), zap.New(core))
 		defer topics.client.Close()
+		for range 100 { // members join while no controller answers
+			topics.Extend("app", extensions, Origin{})
+		}
 		topics.client.SetLeader(leader(1, 1))
-		topics.Extend("app", extensions, Origin{})
+		synctest.Wait()
 		if logs.Len() != 1 {
 			t.Fatalf("got the warnings %v, want one", logs.All())
 		}

@@ -16,5 +16,5 @@
 //   - Nothing polls: without a leader a request waits for SetLeader, Close or the end of
 //     its context.
 //   - Handlers of client requests are never blocked: Forward, ProducerIDs.Next,
-//     TopicCreator.Create and InternalTopics.Create return at once. InternalTopics.Extend waits, so a handler calls it on a goroutine.
+//     TopicCreator.Create, InternalTopics.Create and InternalTopics.Extend return at once.
 package forward

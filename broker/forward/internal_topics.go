@@ -23,7 +23,7 @@ const (
 )
 
 const (
-	// maxAttempts bounds the topics that are being created, and also the outcomes that are remembered.
+	// maxAttempts bounds the topics that are being created, those that are being extended, and the outcomes that are remembered.
 	maxAttempts = 10_000
 	// maxRecords bounds the metadata records that one request causes, because a controller refuses a whole
 	// request that is too large. Later heartbeats cause the requests for the other topics.
@@ -40,9 +40,10 @@ type InternalTopics struct {
 	client *Client
 	log    *zap.Logger
 
-	mu       sync.Mutex
-	creating map[string]bool
-	outcomes map[string]outcome
+	mu        sync.Mutex
+	creating  map[string]bool
+	extending map[string]bool
+	outcomes  map[string]outcome
 }
 
 // outcome is the result of the last attempt to create a topic.
@@ -57,7 +58,7 @@ type Failure struct{ Topic, Reason string }
 
 // NewInternalTopics returns an InternalTopics that sends its requests with the given client.
 func NewInternalTopics(client *Client, log *zap.Logger) *InternalTopics {
-	return &InternalTopics{client: client, log: log, creating: map[string]bool{}, outcomes: map[string]outcome{}}
+	return &InternalTopics{client: client, log: log, creating: map[string]bool{}, extending: map[string]bool{}, outcomes: map[string]outcome{}}
 }
 
 // Create starts to create topics, and returns at once. It skips topics that are being created or whose

@@ -101,23 +101,27 @@ func (c *Client) createTopics(topics []kmsg.CreateTopicsRequestTopic, from *Orig
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.Version, req.Topics = 7, topics
 	req.TimeoutMillis = int32(c.o.RequestTimeout.Milliseconds())
+	return ask[*kmsg.CreateTopicsResponse](c, req, from)
+}
+
+// ask waits at most request.timeout.ms for the controller's answer. With an origin, it sends the request as that client.
+func ask[R kmsg.Response](c *Client, req kmsg.Request, from *Origin) (answer R, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), c.o.RequestTimeout)
 	defer cancel()
 	var resp kmsg.Response
-	var err error
 	if from != nil {
 		resp, err = c.ForwardAs(ctx, *from, req)
 	} else {
 		resp, err = c.Do(ctx, req)
 	}
 	if err != nil {
-		return nil, err
+		return answer, err
 	}
-	r, ok := resp.(*kmsg.CreateTopicsResponse)
+	answer, ok := resp.(R)
 	if !ok {
-		return nil, fmt.Errorf("the controller answered with %T", resp)
+		return answer, fmt.Errorf("the controller answered with %T", resp)
 	}
-	return r, nil
+	return answer, nil
 }
 
 func (t *TopicCreator) specOf(topic string) kmsg.CreateTopicsRequestTopic {

@@ -4,10 +4,9 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/gregorbroker/gregor/groupcoord/modern"
 	"github.com/gregorbroker/gregor/groupcoord/streams/topology"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // Reply is the answer to a heartbeat.
