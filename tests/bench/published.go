@@ -56,28 +56,22 @@ func (all runs) keepKafka(latest *results, stages []stage) {
 	}
 }
 
-const beforeFsyncMark, keptMark = "†", "‡"
+const keptMark = "‡"
 
 // mark returns the sign after a figure that is not what the pages say of all others, or "".
 func (rs *results) mark(name, column string) string {
-	switch {
-	case rs.series(name, column).Kept:
+	if rs.series(name, column).Kept {
 		return " " + keptMark
-	case column == gregor && slices.ContainsFunc(rs.runs, func(run *results) bool { return run.Setup.BeforeFsync && run.has(name) }):
-		return " " + beforeFsyncMark
 	}
 	return ""
 }
 
-// legend explains the marks that a table has.
-func legend(table string) (text string) {
-	if strings.Contains(table, beforeFsyncMark) {
-		text += beforeFsyncMark + " marks a figure from before fsync was gregor's default, so neither server synced.\n"
+// legend explains the mark if a table has it.
+func legend(table string) string {
+	if !strings.Contains(table, keptMark) {
+		return ""
 	}
-	if strings.Contains(table, keptMark) {
-		text += keptMark + " marks a figure of Kafka from an earlier run on such a machine, which compares less exactly.\n"
-	}
-	return text
+	return keptMark + " marks a figure of Kafka from an earlier run on such a machine, which compares less exactly.\n"
 }
 
 // merged returns the measurements of all runs.

@@ -71,8 +71,8 @@ func TestGoalsAllowForTheDisk(t *testing.T) {
 	}
 }
 
-func TestKeptAndUnsyncedFiguresAreMarked(t *testing.T) {
-	old := &results{Setup: setup{Cores: "two", BeforeFsync: true}}
+func TestKeptFiguresAreMarked(t *testing.T) {
+	old := &results{Setup: setup{Cores: "two"}}
 	old.with("topics", kafka, "ready_s", 8, 8, 8).with("topics", gregor, "ready_s", 1, 1, 1).with("start", gregor, "ready_ms", 2, 2, 2)
 	all := runs{old}
 	same, other := &results{Setup: setup{Cores: "two"}}, &results{Setup: setup{Cores: "four"}}
@@ -83,8 +83,8 @@ func TestKeptAndUnsyncedFiguresAreMarked(t *testing.T) {
 	}
 	all.add(same.with("topics", gregor, "ready_s", 4, 4, 4))
 	text := table(all.merged(), measurements())
-	wantParts(t, text, "leaders (s) | 8.00 ‡ | 4.00 |", "request (ms) |  | 2.00 † |")
-	wantParts(t, legend(text), "† marks", "‡ marks")
+	wantParts(t, text, "leaders (s) | 8.00 ‡ | 4.00 |", "request (ms) |  | 2.00 |")
+	wantParts(t, legend(text), "‡ marks")
 }
 
 func TestMissingAndOutdatedCausesAreReported(t *testing.T) {

@@ -33,7 +33,6 @@ type setup struct {
 	Rounds          int
 	MiB             int64
 	Earlier         string `json:",omitempty"` // the version of the binary of -earlier
-	BeforeFsync     bool   `json:",omitempty"` // gregor did not sync by default yet; this field goes with the last such run
 }
 
 // series has the rounds of one measurement on one server or the floor.
