@@ -48,10 +48,15 @@ type Offsets interface {
 // subscriptions have changed, and every few minutes. The records are independent of each other.
 func (x *Table) Update(g Group, ctx modern.DecisionContext) []runtime.Record {
 	out := x.Missing(g, ctx)
-	for _, name := range slices.Sorted(maps.Keys(x.groups[g.ID])) {
-		if r, changed := x.groups[g.ID][name].update(g, name, ctx); changed {
-			out = append(out, r)
+	// Each join causes an update, which rarely changes a baseline. So only the changes are sorted.
+	changes := map[string]runtime.Record{}
+	for name, b := range x.groups[g.ID] {
+		if r, changed := b.update(g, name, ctx); changed {
+			changes[name] = r
 		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(changes)) {
+		out = append(out, changes[name])
 	}
 	_, stored := x.oldest[g.ID]
 	switch {
@@ -86,12 +91,12 @@ func (x *Table) joinedAt(group string, m Member, image modern.Image) ids.Offset 
 // Missing returns the part of Update that IsNew depends on: the baselines that subscribed and started topics lack.
 func (x *Table) Missing(g Group, ctx modern.DecisionContext) (out []runtime.Record) {
 	var subscribers map[string]ids.Offset
-	names := slices.Concat(g.Topics, g.Started)
+	baselines := x.groups[g.ID]
+	names := slices.DeleteFunc(slices.Concat(g.Topics, g.Started), func(name string) bool {
+		return baselines[name] != nil || len(name) > maxTopicName
+	})
 	slices.Sort(names)
 	for _, name := range slices.Compact(names) {
-		if x.groups[g.ID][name] != nil || len(name) > maxTopicName {
-			continue
-		}
 		t, _ := ctx.Image.Topic(name)
 		v := records.TopicBaselineValue{TopicID: t.ID, Partitions: t.Partitions}
 		if g.Members != nil && t.CreatedAt > x.oldest[g.ID] {
