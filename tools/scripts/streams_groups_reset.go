@@ -38,9 +38,7 @@ func resetStreamsOffsets(ctx context.Context, c *call, cl *kgo.Client) error {
 		if errors.Is(errs[i], errNotInput) {
 			errs[i] = nil
 			c.printf("\nError: One or more topics are not part of the group '%s'.\n", names[i])
-			if !c.has("all-groups") {
-				c.failReset()
-			}
+			c.failReset()
 		}
 		if plan != nil && plan.Err() != nil {
 			c.failed = true

@@ -133,6 +133,7 @@ func TestStreamsGroupsDeleteOnlyTheirOwnTopics(t *testing.T) {
 	p.run("group reset x-y --to earliest --delete-internal-topics").want(0, `END\na +0 +1 +0 +3\na +1 +1 +0 +3\ntopic x-y-counts-changelog: would be deleted\n`, `(?s)It gets 2 records again.*x-y-counts-changelog is deleted with 0 records`)
 	p.run(reset+"--group x --all-input-topics --delete-internal-topic b").want(1, `'b' is not an internal topic of the group 'x'`, `^$`)
 	p.run(reset+"--group x --input-topic b --delete-all-internal-topics").want(1, `not part of the group 'x'`, `^$`)
+	p.run(reset+"--all-groups --input-topic b").want(1, `not part of the group 'z'`, `^$`)
 	p.failOnly(kmsg.ListOffsets, "a", 1)
 	p.run(reset+"--group z --all-input-topics --delete-all-internal-topics").want(1, `topics of group 'z' are kept(?s:.*)\nz +a +0 +3 +\n$`, `a-1: `)
 	p.run("group reset z --to earliest --delete-internal-topics --execute").want(1, `1 of 2 partitions reset`, `internal topics are kept`)
