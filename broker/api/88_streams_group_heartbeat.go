@@ -12,7 +12,6 @@ import (
 	"github.com/gregorbroker/gregor/broker/liveconfig"
 	"github.com/gregorbroker/gregor/internal/distinct"
 	"github.com/gregorbroker/gregor/protocol/configs"
-	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
@@ -68,13 +67,13 @@ func changelogExtensions(topology *kmsg.StreamsGroupHeartbeatRequestTopology, cl
 	if topology == nil {
 		return nil
 	}
-	img, defaultLagMs := cluster.Image(), config.Now().Long(prop.LogCleanerMinCompactionLagMs)
+	img, defaults := cluster.Image(), configs.ResolveDefaults(configs.Topic, config.Now())
 	for _, s := range topology.Subtopologies {
 		for _, changelog := range s.StateChangelogTopics {
 			if img.Topics.ByName(changelog.Topic) == nil {
 				continue
 			}
-			if e, isNeeded := forward.ExtensionOf(changelog, img.Configs.Topic(changelog.Topic), defaultLagMs); isNeeded {
+			if e, isNeeded := forward.ExtensionOf(changelog, defaults.Overlay(img.Configs.Topic(changelog.Topic))); isNeeded {
 				extensions = append(extensions, e)
 			}
 		}

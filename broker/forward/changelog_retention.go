@@ -2,53 +2,40 @@ package forward
 
 import (
 	"cmp"
-	"math"
+	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
 
+	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 )
 
 // Extension raises the times for which one changelog keeps its records.
 type Extension = kmsg.IncrementalAlterConfigsRequestResource
 
+// retentionKeys are the settings with which Kafka Streams keeps the windows of a store, and the history of a versioned store.
+var retentionKeys = []prop.Long{prop.RetentionMs, prop.MinCompactionLagMs}
+
 // ExtensionOf returns the change with which an existing changelog keeps the windows or the history of its store. It
-// shortens no time. A topic that sets no retention.ms was not created for windows, so that key stays unset.
-func ExtensionOf(changelog kmsg.TopicInfo, current map[string]string, defaultLagMs int64) (e Extension, isNeeded bool) {
+// shortens no time of `current`. The controller does not compare again, so the change replaces one that is made meanwhile.
+func ExtensionOf(changelog kmsg.TopicInfo, current *configs.Values) (e Extension, isNeeded bool) {
 	e = Extension{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: changelog.Topic}
 	for _, c := range changelog.Configs {
-		var kept string
-		switch c.Key {
-		case prop.RetentionMs.Name():
-			kept = current[c.Key]
-		case prop.MinCompactionLagMs.Name():
-			kept = cmp.Or(current[c.Key], strconv.FormatInt(defaultLagMs, 10))
+		i := slices.IndexFunc(retentionKeys, func(key prop.Long) bool { return key.Name() == c.Key })
+		if i < 0 {
+			continue
 		}
-		if isLonger(c.Value, kept) {
+		keptMs := current.Long(retentionKeys[i])
+		wantedMs := current.Overlay(map[string]string{c.Key: c.Value}).Long(retentionKeys[i])
+		if keptMs >= 0 && (wantedMs < 0 || wantedMs > keptMs) {
 			e.Configs = append(e.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: c.Key, Value: &c.Value})
 		}
 	}
 	return e, len(e.Configs) > 0
-}
-
-// isLonger is false unless both values are times.
-func isLonger(wanted, kept string) bool {
-	wantedMs, wantedErr := parseRetention(wanted)
-	keptMs, keptErr := parseRetention(kept)
-	return wantedErr == nil && keptErr == nil && wantedMs > keptMs
-}
-
-func parseRetention(value string) (ms int64, err error) {
-	ms, err = strconv.ParseInt(strings.TrimSpace(value), 10, 64)
-	if ms == -1 {
-		return math.MaxInt64, nil
-	}
-	return ms, err
 }
 
 // Extend starts to send the changes as the member, and returns at once. All members of a group name the same changelogs,
@@ -77,34 +64,40 @@ func (t *InternalTopics) Extend(group string, extensions []Extension, from Origi
 }
 
 func (t *InternalTopics) extendInParts(group string, extensions []Extension, from Origin) {
-	const keysPerTopic = 2
-	for part := range slices.Chunk(extensions, maxRecords/keysPerTopic) {
-		codes, err := t.extend(part, from)
+	for part := range slices.Chunk(extensions, maxRecords/len(retentionKeys)) {
+		unchanged, err := t.extend(part, from)
+		if err == nil {
+			continue
+		}
 		var needed []string
-		for _, e := range part {
-			refusal := kerr.ErrorForCode(codes[e.ResourceName])
-			if codes == nil || refusal != nil {
-				err = cmp.Or(err, refusal)
-				needed = append(needed, e.ResourceName+" "+e.Configs[0].Name+"="+strings.TrimSpace(*e.Configs[0].Value))
+		for _, e := range unchanged[:min(len(unchanged), maxLoggedAtOnce)] {
+			for _, c := range e.Configs {
+				needed = append(needed, e.ResourceName+" "+c.Name+"="+strings.TrimSpace(*c.Value))
 			}
 		}
-		if err != nil {
-			t.log.Warn("Changelogs keep records for less time than their stores need, and were not changed; set these values, or grant the application ALTER_CONFIGS and restart it",
-				zap.String("group", group), zap.Int("count", len(needed)), zap.Strings("needed", needed[:min(len(needed), maxLoggedAtOnce)]), zap.Error(err))
-		}
+		t.log.Warn("Changelogs keep records for less time than their stores need, and were not changed; set these values. The application needs ALTER_CONFIGS to do that when it starts",
+			zap.String("group", group), zap.Int("count", len(unchanged)), zap.Strings("needed", needed), zap.Error(err))
 	}
 }
 
-// extend returns the error code of each topic, or nil and the error of the request.
-func (t *InternalTopics) extend(extensions []Extension, from Origin) (codes map[string]int16, _ error) {
+// extend returns the changes that were not made, and the first cause.
+func (t *InternalTopics) extend(extensions []Extension, from Origin) (unchanged []Extension, cause error) {
 	req := &kmsg.IncrementalAlterConfigsRequest{Version: 1, Resources: extensions}
 	answer, err := ask[*kmsg.IncrementalAlterConfigsResponse](t.client, req, &from)
 	if err != nil {
-		return nil, err
+		return extensions, err
 	}
-	codes = map[string]int16{}
+	refused := map[string]bool{}
 	for _, r := range answer.Resources {
-		codes[r.ResourceName] = r.ErrorCode
+		if r.ErrorCode == 0 {
+			continue
+		}
+		refused[r.ResourceName] = true
+		refusal := kerr.ErrorForCode(r.ErrorCode)
+		if r.ErrorMessage != nil {
+			refusal = fmt.Errorf("%w %.*s", refusal, maxReason, *r.ErrorMessage)
+		}
+		cause = cmp.Or(cause, refusal)
 	}
-	return codes, nil
+	return slices.DeleteFunc(slices.Clone(extensions), func(e Extension) bool { return !refused[e.ResourceName] }), cause
 }

@@ -194,6 +194,12 @@ func TestJoinRaisesTheRetentionOfAChangelog(t *testing.T) {
 		want("a join without ALTER_CONFIGS", "3000000")
 		run(app, "4000000")
 		want("a join with ALTER_CONFIGS and the same topology", "4000000")
+		app.member("app", "m", kmsg.TopicInfo{Topic: "log"}).await("active=2")
+		late := app.member("app", "late", kmsg.TopicInfo{Topic: "log", Configs: []kmsg.TopicInfoConfig{{Key: "retention.ms", Value: "5000000"}}})
+		if code := late.beat(); code != kerr.InvalidRequest.Code {
+			t.Fatalf("another topology in a running group gets the code %d", code)
+		}
+		want("a rejected join", "4000000")
 	})
 }
 
