@@ -137,7 +137,7 @@ func runConsoleConsumer(ctx context.Context, c *call) error {
 		return err
 	}
 	defer cl.Close()
-	err = c.consume(ctx, cl, f, func(printed []*kgo.Record) error {
+	err = c.consume(ctx, cl, f, group != "", func(printed []*kgo.Record) error {
 		cl.MarkCommitRecords(printed...)
 		return nil
 	})
@@ -157,8 +157,8 @@ func commitMarked(ctx context.Context, cl *kgo.Client) error {
 }
 
 // consume prints records until a signal, --max-messages or --timeout-ms ends it. After each poll with records it calls
-// `done` with those that have reached the output.
-func (c *call) consume(ctx context.Context, cl *kgo.Client, f *formatter, done func(printed []*kgo.Record) error) error {
+// `done` with those that have reached the output. `keepsProgress` means that a later run continues after them.
+func (c *call) consume(ctx context.Context, cl *kgo.Client, f *formatter, keepsProgress bool, done func(printed []*kgo.Record) error) error {
 	signal.Ignore(syscall.SIGPIPE) // a member that dies at a closed pipe keeps its partitions until its session ends
 	var topics []string
 	var partitions []int32
@@ -170,6 +170,9 @@ func (c *call) consume(ctx context.Context, cl *kgo.Client, f *formatter, done f
 	}
 	defer cli.WatchLeaders(ctx, cl, topics, partitions)()
 	out, count := consume.NewOutput(c.out.(*output).Writer), int64(0) // a write that is given up must not share the error of c.out
+	if keepsProgress {
+		out.AwaitReader(0) // long enough for head, and too short for a lock to expire
+	}
 	defer func() {
 		fmt.Fprintf(c.err, "Processed a total of %d messages\n", count)
 		if c.has("enable-systest-events") {
@@ -197,7 +200,7 @@ func (c *call) consume(ctx context.Context, cl *kgo.Client, f *formatter, done f
 			case errors.Is(err, consume.ErrCutLine):
 				return errors.Join(err, done(records[:printed]))
 			case err != nil:
-				return errors.Join(outputError(err), done(nil))
+				return errors.Join(outputError(err), done(records[:printed]))
 			}
 			if err := done(records); err != nil {
 				return err

@@ -77,7 +77,7 @@ func runConsoleShareConsumer(ctx context.Context, c *call) error {
 	}
 	defer cl.Close()
 	status := map[string]kgo.AckStatus{"": kgo.AckAccept, "reject": kgo.AckReject, "release": kgo.AckRelease}[c.only("reject", "release")]
-	return c.consume(ctx, cl, f, func(printed []*kgo.Record) error {
+	return c.consume(ctx, cl, f, true, func(printed []*kgo.Record) error {
 		for _, r := range printed {
 			r.Ack(status)
 		}

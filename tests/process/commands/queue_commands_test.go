@@ -88,7 +88,11 @@ func (q *queueCluster) await(what, want string, f func() string) {
 
 // metric returns the sum of a metric of a group over all nodes, and the number of its series.
 func (q *queueCluster) metric(name, group string) (sum, series int) {
-	line := regexp.MustCompile(`(?m)^` + name + `\{.*sharegroup="` + group + `".*\} (\d+)$`)
+	return q.metricWith(name, `sharegroup="`+group+`"`)
+}
+
+func (q *queueCluster) metricWith(name, label string) (sum, series int) {
+	line := regexp.MustCompile(`(?m)^` + name + `\{.*` + label + `.*\} (\d+)$`)
 	for _, id := range q.IDs() {
 		resp, err := http.Get("http://" + q.Addresses(id).HTTP + "/metrics")
 		q.Must(err)

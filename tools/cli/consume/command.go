@@ -68,6 +68,11 @@ Without --follow the group must have no members.
 With --share it reads as a member of a share group, and accepts each record after it has printed it.
 It ends when no record is available. With --count it locks no more records than it prints.
 
+On Linux, a group counts a line in a pipe as printed when the next program has read it. So the group
+keeps the records that 'head' or an interrupted shell loop leaves. Lines that a program reads ahead
+count too, as with 'jq | head', or with 'head' after 1,000 lines. A command that ends by itself
+waits one second for the first read, and --timeout for each later one; then all lines count.
+
 With --decode a record that does not fit its schema is printed as stored, and the exit code is 1.
 If the registry fails, it stops before the record. 'gregor help schema' describes the JSON.
 
@@ -169,7 +174,7 @@ func (f *flags) runShare(cmd *cobra.Command, topics []string) error {
 	if err != nil {
 		return err
 	}
-	r := shareReader{flags: f, topics: topics, print: f.newPrinter(cmd.OutOrStdout()), left: cmp.Or(f.count, -1)}
+	r := shareReader{flags: f, topics: topics, print: f.newGroupPrinter(cmd.OutOrStdout()), left: cmp.Or(f.count, -1)}
 	return r.run(cmd.Context())
 }
 
@@ -205,6 +210,9 @@ func (f *flags) run(cmd *cobra.Command, topics []string) error {
 		return human.Usage("with --group and --follow the group assigns the partitions; leave out --partition")
 	}
 	print := f.newPrinter(out)
+	if f.group != "" && !command.DryRun(cmd) {
+		print = f.newGroupPrinter(out)
+	}
 	if !f.JSON() {
 		defer print.noticeUncommitted()
 	}

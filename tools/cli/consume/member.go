@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -22,8 +23,10 @@ func (f *flags) followAsMember(ctx context.Context, topics []string, from positi
 	if err != nil || ctx.Err() != nil {
 		return err
 	}
+	var blocksRebalance atomic.Bool
 	options := []kgo.Opt{kgo.ConsumerGroup(f.group), kgo.ConsumeTopics(topics...), kgo.ConsumeResetOffset(from.offset()),
 		kgo.Balancers(kgo.CooperativeStickyBalancer(), kgo.RangeBalancer()), kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(),
+		kgo.OnPartitionsCallbackBlocked(func(context.Context, *kgo.Client) { blocksRebalance.Store(true) }),
 		kgo.KeepControlRecords(), // their offsets are committed too, so that the lag becomes 0
 		kgo.FetchMaxWait(fetchWait), kgo.AdjustFetchOffsetsFn(func(_ context.Context, assigned map[string]map[int32]kgo.Offset) (map[string]map[int32]kgo.Offset, error) {
 			for p, offset := range located {
@@ -43,9 +46,17 @@ func (f *flags) followAsMember(ctx context.Context, topics []string, from positi
 	defer cl.CloseAllowingRebalance()
 	defer cli.WatchLeaders(ctx, cl, topics, nil)()
 	for ; !print.isFull(); cl.AllowRebalance() {
+		blocksRebalance.Store(false)
 		fetches := cl.PollFetches(ctx)
 		records := fetches.Records()
 		data := slices.DeleteFunc(slices.Clone(records), func(r *kgo.Record) bool { return r.Attrs.IsControl() })
+		committed := 0
+		print.out.WhileWaiting = func(printed int) bool {
+			if f.commitRecords(ctx, cl, data[committed:printed]) == nil { // otherwise the last commit reports the error
+				committed = printed
+			}
+			return !blocksRebalance.Load() // a slow reader must not delay the other members
+		}
 		printed, err := print.printConsumed(ctx, data)
 		if printed < len(data) {
 			records = data[:printed]

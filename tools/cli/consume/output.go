@@ -1,6 +1,7 @@
 package consume
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -26,6 +27,11 @@ var ErrCutLine = errors.New("the last line may be incomplete, because nothing re
 
 // Output prints lines, and ends between two of them after a signal. It cannot be used after an error.
 type Output struct {
+	// WhileWaiting is called each second while Print awaits a reader, with the number of records that are printed so far.
+	// If it returns false, the other records of that Print count as printed when they are in the pipe.
+	WhileWaiting func(printed int) bool
+
+	handover   *handover // nil without AwaitReader
 	out        io.Writer
 	pieceBytes int // a write of at most this size is not interrupted
 	buffer     []byte
@@ -51,6 +57,9 @@ func NewOutput(out io.Writer) *Output {
 // returns io.EOF after the last one. Print returns the number of records that it has printed whole or left out. After a signal
 // the error is that of ctx, or ErrCutLine.
 func (o *Output) Print(ctx context.Context, next func(lines []byte) ([]byte, error)) (printed int, _ error) {
+	if h := o.handover; h != nil {
+		h.isPaused.Store(h.isEnded)
+	}
 	var nextErr error
 	for nextErr == nil {
 		o.buffer, o.ends = o.buffer[:0], o.ends[:0]
@@ -60,11 +69,14 @@ func (o *Output) Print(ctx context.Context, next func(lines []byte) ([]byte, err
 			}
 			o.ends = append(o.ends, len(o.buffer))
 		}
-		written, err := o.flush(ctx)
+		written, err := o.flush(ctx, printed)
 		if err != nil && !errors.Is(err, ctx.Err()) {
+			if used := o.handover.usedBytes(written); used > 0 {
+				return printed + o.recordsIn(used), err
+			}
 			return 0, err // a closed pipe has lost what it had taken
 		}
-		whole, _ := slices.BinarySearch(o.ends, written+1)
+		whole := o.recordsIn(written)
 		if printed += whole; err == nil {
 			continue
 		}
@@ -77,6 +89,12 @@ func (o *Output) Print(ctx context.Context, next func(lines []byte) ([]byte, err
 		return printed, nil
 	}
 	return printed, nextErr
+}
+
+// recordsIn returns the number of whole records in the first bytes of the buffer.
+func (o *Output) recordsIn(bytes int) int {
+	count, _ := slices.BinarySearch(o.ends, bytes+1)
+	return count
 }
 
 func (o *Output) startOf(record int) int {
@@ -92,18 +110,23 @@ type blockedError struct{ error }
 func (e blockedError) Unwrap() error { return e.error }
 
 // flush returns the number of bytes written. It writes on a goroutine, because a pipe that nobody reads blocks indefinitely.
-func (o *Output) flush(ctx context.Context) (int, error) {
+// `printed` counts the records before the buffer.
+func (o *Output) flush(ctx context.Context, printed int) (int, error) {
 	var written atomic.Int64
 	if len(o.buffer) == 0 || o.pieceBytes == neverBlocks {
 		err := o.writePieces(ctx, &written)
 		return int(written.Load()), err
 	}
 	done := make(chan error, 1)
-	go func() { done <- o.writePieces(ctx, &written) }()
-	select {
-	case err := <-done:
+	go func() {
+		err := o.writePieces(ctx, &written)
+		if err == nil || errors.Is(err, ctx.Err()) { // the signal may have ended the reader too
+			err = cmp.Or(o.handover.awaitEmpty(), err)
+		}
+		done <- err
+	}()
+	if isDone, err := o.awaitWriter(ctx, done, &written, printed); isDone {
 		return int(written.Load()), err
-	case <-ctx.Done():
 	}
 	for {
 		before := written.Load()
@@ -112,8 +135,41 @@ func (o *Output) flush(ctx context.Context) (int, error) {
 			return int(written.Load()), err
 		case <-time.After(blockedWriteLimit):
 			if written.Load() == before {
+				if o.handover != nil {
+					o.handover.isPaused.Store(true) // ends the goroutine's wait
+				}
 				return int(before), blockedError{ctx.Err()}
 			}
+		}
+	}
+}
+
+// awaitWriter returns the result of the goroutine that writes, or false after a signal.
+func (o *Output) awaitWriter(ctx context.Context, done <-chan error, written *atomic.Int64, printed int) (isDone bool, _ error) {
+	h := o.handover
+	read, readAt := 0, time.Now()
+	for {
+		var tick <-chan time.Time
+		if h != nil && !h.isPaused.Load() {
+			tick = time.After(h.interval)
+		}
+		select {
+		case err := <-done:
+			if h != nil {
+				h.hasRead = true // or the waiting has ended
+			}
+			return true, err
+		case <-ctx.Done():
+			return false, nil
+		case <-tick:
+		}
+		if bytes := h.readBytes(int(written.Load())); bytes > read {
+			read, readAt = bytes, time.Now()
+			h.hasRead = true
+		}
+		h.observeSlowReader(time.Since(readAt))
+		if o.WhileWaiting != nil && !o.WhileWaiting(printed+o.recordsIn(read)) {
+			h.isPaused.Store(true)
 		}
 	}
 }
@@ -124,16 +180,22 @@ func (o *Output) writePieces(ctx context.Context, written *atomic.Int64) error {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		for next++; next < len(o.ends) && o.ends[next]-start <= o.pieceBytes; {
+		isSingle := o.handover.takeSingle()
+		for next++; next < len(o.ends) && (o.ends[next-1] == start || !isSingle && o.ends[next]-start <= o.pieceBytes); {
 			next++
 		}
 		for end := o.ends[next-1]; start < end; {
 			n, err := o.out.Write(o.buffer[start : start+min(end-start, max(o.pieceBytes, longPieceBytes))])
+			start += n
+			written.Store(int64(start))
 			if err != nil {
 				return err
 			}
-			start += n
-			written.Store(int64(start))
+		}
+		if isSingle {
+			if err := o.handover.awaitEmpty(); err != nil {
+				return err
+			}
 		}
 	}
 	return nil

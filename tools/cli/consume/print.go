@@ -2,8 +2,11 @@ package consume
 
 import (
 	"context"
+	"errors"
 	"io"
 	"os"
+	"os/signal"
+	"syscall"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/term"
@@ -13,6 +16,8 @@ import (
 	"github.com/gregorbroker/gregor/tools/cli/command"
 	"github.com/gregorbroker/gregor/tools/human"
 )
+
+var errClosedPipe = errors.New("the pipe was closed, so the group keeps the records that were not read; --count ends after a number of records")
 
 // lineFormat appends the line of a record.
 type lineFormat func(line []byte, r *record.Record) []byte
@@ -44,6 +49,17 @@ func (f *flags) newPrinter(out io.Writer) *printer {
 	if f.filter != nil {
 		p.selections = append(p.selections, f.filterSelection())
 	}
+	return p
+}
+
+// newGroupPrinter returns the printer for a group that does not get the printed records again.
+func (f *flags) newGroupPrinter(out io.Writer) *printer {
+	signal.Ignore(syscall.SIGPIPE) // the group must learn what was printed, and a member must leave it
+	p, stallLimit := f.newPrinter(out), f.timeout
+	if f.follow && f.count <= 0 {
+		stallLimit = noStallLimit
+	}
+	p.out.AwaitReader(stallLimit)
 	return p
 }
 
@@ -79,7 +95,7 @@ func (p *printer) isFull() bool { return p.maxLines > 0 && p.lines >= p.maxLines
 // print returns the number of records that it has printed whole or left out. next moves p.reader.Record to the next one.
 func (p *printer) print(ctx context.Context, next func() bool) (int, error) {
 	r := &p.reader.Record
-	return p.out.Print(ctx, func(lines []byte) ([]byte, error) {
+	printed, err := p.out.Print(ctx, func(lines []byte) ([]byte, error) {
 		if p.isFull() || !next() {
 			return lines, io.EOF
 		}
@@ -94,6 +110,10 @@ func (p *printer) print(ctx context.Context, next func() bool) (int, error) {
 		}
 		return p.format(lines, r), nil
 	})
+	if p.out.handover != nil && errors.Is(err, syscall.EPIPE) {
+		err = errClosedPipe
+	}
+	return printed, err
 }
 
 // printConsumed prints the records of a member of a group.

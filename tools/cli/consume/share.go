@@ -4,10 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os/signal"
 	"slices"
-	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -24,7 +21,6 @@ const (
 	maxShareRecords = 500 // in one fetch
 	// shareCheckInterval is the time without records after which a member asks whether any are available.
 	shareCheckInterval = 500 * time.Millisecond
-	shareAckTimeout    = 30 * time.Second
 	// busyTimeout is the time for which a member waits for records that other members may have.
 	busyTimeout = 5 * time.Second
 )
@@ -35,18 +31,17 @@ type shareReader struct {
 	topics []string
 	print  *printer
 	left   int64 // records to print; negative for all
+	quick  int64 // records that were printed without a long wait
 }
 
 // run returns nil after a signal, because every record is then either printed and accepted, or available again.
 func (s *shareReader) run(ctx context.Context) error {
-	signal.Ignore(syscall.SIGPIPE) // a member that dies at a closed pipe keeps its partitions until its session ends
-	size := int64(maxShareRecords)
-	if s.left > 0 {
-		size = min(size, s.left)
-	}
-	// A record that is fetched and released has lost one of its deliveries, so no fetch may ask for more than
-	// s.left records. The client's size of a fetch is fixed, so a smaller size needs a new member.
-	for ; s.left != 0; size = (s.left + 1) / 2 {
+	// The client's size of a fetch is fixed, so another size needs a new member.
+	for limit := s.left; s.left != 0; limit = (s.left + 1) / 2 {
+		size := s.largestFetch()
+		if s.left > 0 {
+			size = min(size, limit)
+		}
 		err := s.join(ctx, size)
 		switch {
 		case errors.Is(err, errEnough), ctx.Err() != nil && errors.Is(err, context.Canceled):
@@ -58,44 +53,48 @@ func (s *shareReader) run(ctx context.Context) error {
 	return nil
 }
 
-// join reads as one member while at least `size` records are wanted. It returns errEnough if no record is available.
+// largestFetch limits the records that a closed pipe leaves unprinted to the number of those that it has taken, or to one.
+// Each of them loses one of its deliveries. For the same reason, no fetch asks for more than s.left records.
+func (s *shareReader) largestFetch() int64 {
+	for _, size := range []int64{maxShareRecords, 64, 8} {
+		if s.quick >= size || s.print.out.handover == nil {
+			return size
+		}
+	}
+	return 1
+}
+
+// join reads as one member while `size` is the right size of a fetch. It returns errEnough if no record is available.
 func (s *shareReader) join(ctx context.Context, size int64) error {
-	var refused atomic.Pointer[error]
+	var acks shareAcks
 	cl, err := s.Open(kgo.ShareGroup(s.share), kgo.ConsumeTopics(s.topics...), kgo.ShareMaxRecords(int32(size)), kgo.ShareMaxRecordsStrict(), OneFetchPerPoll(),
-		kgo.FetchMaxWait(100*time.Millisecond), kgo.ShareAckCallback(func(_ *kgo.Client, results kgo.ShareAckResults) {
-			if err := results.Error(); err != nil {
-				refused.Store(&err)
-			}
-		}))
+		kgo.FetchMaxWait(100*time.Millisecond), kgo.ShareAckCallback(acks.onResults))
 	if err != nil {
 		return err
 	}
+	acks.cl = cl
 	defer cl.Close() // releases the records that are not accepted
 	defer cli.WatchLeaders(ctx, cl, s.topics, nil)()
-	for s.left < 0 || s.left >= size {
+	for largest := s.largestFetch(); (s.left < 0 || s.left >= size) && largest == s.largestFetch(); {
 		records, err := s.poll(ctx, cl)
-		printed := 0
+		printed, began := 0, time.Now()
 		if err == nil {
+			s.print.out.WhileWaiting = acks.keepLocks(records)
 			printed, err = s.print.printConsumed(ctx, records)
 		}
 		s.left -= int64(printed)
-		for _, r := range records[:printed] {
-			r.Ack(kgo.AckAccept)
+		if time.Since(began) < progressInterval { // larger fetches would only keep records from the other members
+			s.quick += int64(printed)
 		}
+		accept(records[:printed])
 		if cl.MarkAcks(kgo.AckRelease); printed == 0 { // it marks the records that have no status yet
 			return err
 		}
-		printErr := err
-		limited, cancel := context.WithTimeout(context.Background(), shareAckTimeout)
-		err = cl.FlushAcks(limited)
-		if cancel(); refused.Load() != nil {
-			err = *refused.Load()
-		}
-		if err != nil {
+		if err := acks.flush(); err != nil {
 			return fmt.Errorf("printed records were not accepted, and will be delivered again: %w", err)
 		}
-		if printErr != nil {
-			return printErr
+		if err != nil {
+			return err
 		}
 	}
 	return nil

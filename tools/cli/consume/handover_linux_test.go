@@ -1,0 +1,130 @@
+package consume
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregorbroker/gregor/tools/admin/record"
+)
+
+// pipedPrinter returns a printer that awaits the reader of a pipe. It looks at a slow reader after `interval`.
+func pipedPrinter(t *testing.T, stallLimit, interval time.Duration) (*printer, *os.File) {
+	reader, writer, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		reader.Close()
+		writer.Close()
+	})
+	p := new(flags).newPrinter(writer)
+	p.out.AwaitReader(stallLimit)
+	p.out.handover.interval = interval
+	return p, reader
+}
+
+func numberedRecords(count, lineBytes int) (records []*kgo.Record) {
+	for i := range count {
+		records = append(records, &kgo.Record{Offset: int64(i), Value: fmt.Appendf(nil, "%0*d", lineBytes-1, i)})
+	}
+	return records
+}
+
+// readLikeHead reads all that the pipe contains, until it has a number of lines.
+func readLikeHead(reader io.Reader, lines int) {
+	buffer := make([]byte, 8192)
+	for lines > 0 {
+		n, err := reader.Read(buffer)
+		if err != nil {
+			return
+		}
+		lines -= strings.Count(string(buffer[:n]), "\n")
+	}
+}
+
+func TestOnlyTheLinesThatHeadShowsCountAsPrinted(t *testing.T) {
+	for _, c := range []struct{ lineBytes, lines int }{{10, 0}, {10, 5}, {10, singleLines - 1}, {20_000, 3}, {100_000, 4}} {
+		p, reader := pipedPrinter(t, noStallLimit, time.Hour)
+		go func() {
+			readLikeHead(reader, c.lines)
+			reader.Close()
+		}()
+		printed, err := p.printConsumed(t.Context(), numberedRecords(c.lines+20, c.lineBytes))
+		if printed != c.lines || !errors.Is(err, errClosedPipe) {
+			t.Errorf("%+v: %d records count as printed: %v", c, printed, err)
+		}
+	}
+}
+
+func TestLinesThatHeadMayHaveDiscardedAreRepeated(t *testing.T) {
+	p, reader := pipedPrinter(t, noStallLimit, time.Hour)
+	go func() {
+		readLikeHead(reader, singleLines+1)
+		reader.Close()
+	}()
+	printed, err := p.printConsumed(t.Context(), numberedRecords(3*singleLines, 50))
+	if printed > singleLines+1 || !errors.Is(err, errClosedPipe) {
+		t.Errorf("%d records count as printed: %v", printed, err)
+	}
+}
+
+func TestRecordsThatAFilterLeavesOutAreNoSingleLines(t *testing.T) {
+	p, reader := pipedPrinter(t, noStallLimit, time.Hour)
+	p.selections = []selection{func(_ context.Context, r *record.Record) (bool, error) { return r.Offset%500 == 0, nil }}
+	go func() {
+		readLikeHead(reader, 5)
+		reader.Close()
+	}()
+	if printed, _ := p.printConsumed(t.Context(), numberedRecords(5000, 10)); printed != 2500 {
+		t.Errorf("the group would continue at offset %d, want the sixth match", printed)
+	}
+}
+
+func TestASignalThatEndsTheReaderLeavesItsNextLineUnprinted(t *testing.T) {
+	p, reader := pipedPrinter(t, noStallLimit, time.Millisecond)
+	ctx, signal := context.WithCancel(t.Context())
+	defer signal()
+	go readLikeHead(reader, 3)
+	p.out.WhileWaiting = func(printed int) bool {
+		if printed == 3 {
+			signal()
+			reader.Close()
+		}
+		return true
+	}
+	if printed, err := p.printConsumed(ctx, numberedRecords(20, 10)); printed != 3 || err == nil {
+		t.Errorf("%d records count as printed: %v", printed, err)
+	}
+}
+
+func TestAReaderThatWaitsForTheExitGetsAllLines(t *testing.T) {
+	for name, c := range map[string]struct {
+		stallLimit time.Duration
+		hasRead    bool
+		goesOn     bool
+	}{
+		"it never reads":         {time.Hour, false, true},
+		"it stalls":              {10 * time.Millisecond, true, true},
+		"the caller cannot wait": {noStallLimit, false, false},
+	} {
+		p, reader := pipedPrinter(t, c.stallLimit, time.Millisecond)
+		p.out.WhileWaiting = func(int) bool { return c.goesOn }
+		p.out.handover.hasRead = c.hasRead
+		for range 2 {
+			if printed, err := p.printConsumed(t.Context(), numberedRecords(20, 10)); printed != 20 || err != nil {
+				t.Errorf("%s: %d records count as printed: %v", name, printed, err)
+			}
+		}
+		if _, err := io.ReadFull(reader, make([]byte, 400)); err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
