@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
@@ -52,7 +53,20 @@ func (d *topicDefaults) resolve(overrides map[string]string) *TopicConfig {
 
 // topicConfig resolves the configuration of a topic.
 func (m *Manager) topicConfig(name string) *TopicConfig {
-	return m.defaults.Load().config(m.Image().Configs.Topic(name))
+	d := m.defaults.Load()
+	c := d.config(m.Image().Configs.Topic(name))
+	if d.broker.Bool(prop.GregorRetentionSuspended) && !image.IsInternalTopic(name) {
+		return c.suspended()
+	}
+	return c
+}
+
+// suspended returns a copy that deletes no record. The local retention remains, because it removes only what is in the store.
+func (c TopicConfig) suspended() *TopicConfig {
+	c.Log = new(*c.Log)
+	c.Log.RetentionMs, c.Log.RetentionBytes = -1, -1
+	c.Log.IsCompactionSuspended = true
+	return &c
 }
 
 // flushKind says for what a follower waits. Each kind has its own fetchers, so that it does not delay the others.

@@ -18,7 +18,8 @@ func replicaOf(state *replica.TierState) catalog.Replica {
 	return r
 }
 
-func policyOf(v *configs.Values) catalog.Policy {
+// policyOf takes the configurations of a topic and of the broker.
+func policyOf(v, broker *configs.Values) catalog.Policy {
 	// lag returns the copy lag, of which −1 means the local retention. That in turn is −2 for the total retention.
 	lag := func(lag, local, total prop.Long) int64 {
 		switch {
@@ -36,7 +37,7 @@ func policyOf(v *configs.Values) catalog.Policy {
 		CopyLagMs:      lag(prop.RemoteCopyLagMs, prop.LocalRetentionMs, prop.RetentionMs),
 		CopyLagBytes:   lag(prop.RemoteCopyLagBytes, prop.LocalRetentionBytes, prop.RetentionBytes),
 	}
-	if len(v.List(prop.CleanupPolicy)) == 0 { // such a topic keeps all records
+	if len(v.List(prop.CleanupPolicy)) == 0 || broker.Bool(prop.GregorRetentionSuspended) { // all records are kept
 		p.RetentionMs, p.RetentionBytes = -1, -1
 	}
 	return p

@@ -159,7 +159,7 @@ func (m *Manager) observeUndated(t *task) (*situation, error) {
 	}
 	v := m.topicConfig(img, topic.Name)
 	s := &situation{task: t, state: state, Replica: replicaOf(&state), leader: state.Leads,
-		awaitsRemote: state.Doubt != integrity.NoDoubt, policy: policyOf(v)}
+		awaitsRemote: state.Doubt != integrity.NoDoubt, policy: policyOf(v, m.o.Config())}
 	s.policy.IsDefault, s.policy.HeldFrom = state.IsRetentionDefault(), state.HeldFrom
 
 	m.mu.Lock()

@@ -5,7 +5,7 @@
 // leaves out only an unfinished metadata transaction.
 //
 // The copy may still be outdated. The recovery therefore reuses no epoch, offset or producer id (counters.go), and
-// relies on neither ISRs nor running reassignments (rewrite.go).
+// relies on neither ISRs nor running reassignments (rewrite.go), nor on the retention of the topics (retention.go).
 //
 // Other packages take precautions too:
 //   - A snapshot is never a reason to delete a replica.

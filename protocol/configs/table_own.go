@@ -55,6 +55,8 @@ var ownKeys = []row{
 		"Time, in ms, for which the controller waits for the log ends of absent replicas when the last leader of a partition has returned from a crash and shows no loss."},
 	{"gregor.fsync.enable", Boolean, "true", nil, High, ClusterWide, acts | internal,
 		"Default of the topic setting of this name, also for the internal topics. If false, a power cut can lose acknowledged records."},
+	{"gregor.retention.suspended", Boolean, "false", nil, Medium, ClusterWide, acts | internal,
+		"If true, neither retention nor compaction deletes a record, except in the coordinators' topics. gregor quorum recover sets it if the metadata may be outdated."},
 	{"gregor.topic.undelete.ms", Long, "3600000", atLeast(0), Medium, ClusterWide, acts | internal,
 		"Time, in ms, for which gregor topic undelete can bring a deleted topic back, unless a disk needs the space; 0 keeps no data. The controller reads it at the deletion."},
 	{"gregor.topic.rules.name.pattern", String, null, namePattern{}, Medium, ClusterWide, acts | internal,

@@ -29,6 +29,8 @@ type Config struct {
 	MaxCompactionLagMs int64 // max.compaction.lag.ms
 	MinCleanableRatio  float64
 	Delete, Compact    bool // cleanup.policy; both may be false
+	// IsCompactionSuspended keeps the cleaner away. Compact remains set, because the log may have gaps.
+	IsCompactionSuspended bool
 	// Tiered is remote.storage.enable. The local retention then applies to the segments, and the caller applies
 	// the other one by raising the log start.
 	Tiered               bool

@@ -57,15 +57,9 @@ func ConfigCommand() *cobra.Command {
 			RunE:    func(cmd *cobra.Command, args []string) error { return setConfigs(cmd, &o, args) },
 		}),
 		command.Acts(&cobra.Command{
-			Use: "unset KIND NAME KEY...", Short: "Reset configuration values to their defaults; the name '' means all brokers", Args: atLeastConfigArgs(3, "gregor config unset KIND NAME KEY..., with the name '' for all brokers"),
+			Use: "unset KIND [NAME] KEY...", Short: "Reset configuration values to their defaults", Args: atLeastConfigArgs(2, unsetForm),
 			Example: "  gregor config unset topic orders retention.ms -b broker:9092",
-			RunE: func(cmd *cobra.Command, args []string) error {
-				of, err := configResource(args[:2])
-				if err != nil {
-					return err
-				}
-				return changeConfigs(cmd, &o, of, nil, args[2:])
-			},
+			RunE:    func(cmd *cobra.Command, args []string) error { return unsetConfigs(cmd, &o, args) },
 		}))
 	for _, sub := range cmd.Commands() {
 		sub.ValidArgs = slices.Sorted(maps.Keys(config.Kinds))
@@ -109,6 +103,23 @@ func configError(r config.Resource, err error) error {
 		}
 	}
 	return err
+}
+
+const unsetForm = "gregor config unset KIND [NAME] KEY..."
+
+func unsetConfigs(cmd *cobra.Command, o *Options, args []string) error {
+	first := 2
+	if args[0] == "broker" && strings.Contains(args[1], ".") { // a key, and no id
+		first = 1
+	}
+	if len(args) == first {
+		return human.Usage("write %s; only broker needs no name, which then means all brokers", unsetForm)
+	}
+	of, err := configResource(args[:first])
+	if err != nil {
+		return err
+	}
+	return changeConfigs(cmd, o, of, nil, args[first:])
 }
 
 func setConfigs(cmd *cobra.Command, o *Options, args []string) error {

@@ -123,6 +123,7 @@ var (
 	GregorRemoteStorageOwner                             = String{"gregor.remote.storage.owner"}                              // broker
 	GregorRemoteStorageURL                               = String{"gregor.remote.storage.url"}                                // broker
 	GregorRequireAuthentication                          = Bool{"gregor.require.authentication"}                              // broker
+	GregorRetentionSuspended                             = Bool{"gregor.retention.suspended"}                                 // broker
 	GregorSchemaPayloadValidation                        = Bool{"gregor.schema.payload.validation"}                           // topic
 	GregorShareDeadLettersTimeoutMs                      = Long{"gregor.share.dead.letters.timeout.ms"}                       // broker
 	GregorShareDeliverAtEnable                           = Bool{"gregor.share.deliver.at.enable"}                             // group

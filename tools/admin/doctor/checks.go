@@ -58,6 +58,7 @@ var checks = []check{
 	{"unread replies", metadata, ofReports(nodeChecks.unreadReplies)},
 	{"background work", metadata, ofReports(nodeChecks.backgroundWork)},
 	{"held records", metadata, ofReports(nodeChecks.heldRecords)},
+	{"suspended retention", metadata, ofReports(nodeChecks.suspendedRetention)},
 	{"fallbacks", metadata, ofReports(nodeChecks.fallbacks)},
 	{"refused clients", metadata, ofReports(nodeChecks.refusedClients)},
 	{"old passwords", metadata, ofReports(nodeChecks.oldPasswords)},

@@ -62,6 +62,7 @@ var comparisons = []comparison{
 	{controllerRole, withinRoles, "the cluster's behaviour changes with the active controller",
 		names(prop.UncleanLeaderElectionEnable, prop.DeleteTopicEnable, prop.GregorBalanceAutoEnable, prop.GregorTopicRulesNamePattern,
 			prop.GregorTopicRulesMinReplicas, prop.GregorTopicRulesMaxPartitions, prop.GregorTopicRulesSettings, prop.GregorTopicRulesExemptPattern)},
+	{brokerRole, advised, "only some replicas keep their old records", names(prop.GregorRetentionSuspended)},
 	{brokerRole, withinRoles, "the replicas of a partition may share a rack", names(prop.BrokerRack)},
 	{allNodes, advised, "failover time depends on which node fails", names(prop.GregorFailureTimeoutMs)},
 	{allNodes, advised, "some nodes are less protected than others",

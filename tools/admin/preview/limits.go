@@ -62,7 +62,7 @@ func (k keyNames) list() []string { return []string{k.policy, k.ms, k.bytes, k.m
 // canDelete reports whether some value of a key lets the brokers delete more. The local retention does not, because
 // it deletes only segments that are in tiered storage.
 func canDelete(key string) bool {
-	return slices.Contains(slices.Concat(topicKeys.list(), brokerKeys.list(), []string{tieringKey, uncleanKey, lettersKey, letterTopicKey, jobAgeKey}), key)
+	return slices.Contains(slices.Concat(topicKeys.list(), brokerKeys.list(), []string{tieringKey, uncleanKey, lettersKey, letterTopicKey, jobAgeKey, suspensionKey}), key)
 }
 
 // limitOf parses a retention. The broker has validated it.

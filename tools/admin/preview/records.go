@@ -175,6 +175,7 @@ func deletions(ctx context.Context, cl *kgo.Client, compared []config.Comparison
 			d.Text = describe(d, c, t)
 			out[i] = append(out[i], d)
 		}
+		out[i] = append(out[i], resumption(ctx, cl, c)...)
 	}
 	return out
 }
