@@ -47,8 +47,9 @@ func (c catalog) IDOf(name string) (ids.TopicID, bool)           { e, ok := c[na
 func (c catalog) Partitions(name string) int32                   { return c[name].n }
 func (c catalog) LeaderEpoch(ids.TopicPartition) ids.LeaderEpoch { return ids.NoEpoch }
 
-func (c catalog) MirrorSource(string) string { return "" }
-func (c catalog) Deleted() []DeletedTopic    { return nil }
+func (c catalog) MirrorSource(string) string               { return "" }
+func (c catalog) Deleted() []DeletedTopic                  { return nil }
+func (c catalog) NameOfDeleted(ids.TopicID) (string, bool) { return "", false }
 func (c catalog) Find(id ids.TopicID) (string, bool) {
 	name, _ := c.NameOf(id)
 	return name, false

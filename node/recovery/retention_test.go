@@ -7,23 +7,30 @@ import (
 )
 
 func TestRetentionIsSuspendedUnlessTheOwnLogIsRecent(t *testing.T) {
+	aged := func(age time.Duration, topics int) []byte {
+		return logOf(t, options(t).Now.Add(-age).UnixMilli(), topics)
+	}
 	for name, c := range map[string]struct {
-		dir      string
-		age      time.Duration
-		adopt    []string
-		suspends bool
+		own, other []byte
+		adopt      []string
+		suspends   bool
 	}{
-		"the own log":    {"/own", maxCurrentAge, nil, false},
-		"an old own log": {"/own", maxCurrentAge + time.Second, nil, true},
-		"an adoption":    {"/own", 0, []string{"/own"}, true},
-		"a recent copy":  {"/other", 0, nil, true},
+		"the own log":                 {own: aged(maxCurrentAge, 1)},
+		"a copy that continues it":    {own: aged(0, 1), other: aged(0, 2)},
+		"an old own log":              {own: aged(maxCurrentAge+time.Second, 1), suspends: true},
+		"an adoption":                 {own: aged(0, 1), adopt: []string{"/own"}, suspends: true},
+		"only a copy":                 {other: aged(0, 1), suspends: true},
+		"a copy with another history": {own: aged(0, 2), other: aged(time.Minute, 1), suspends: true},
 	} {
 		o := options(t)
 		o.Adopt = c.adopt
-		if c.dir != "/own" {
-			o.From = []string{c.dir}
+		if c.own != nil {
+			putNode(t, o.FS, "/own", "c", 1, c.own)
 		}
-		putNode(t, o.FS, c.dir, "c", 1, logOf(t, o.Now.Add(-c.age).UnixMilli(), 1))
+		if c.other != nil {
+			o.From = []string{"/other"}
+			putNode(t, o.FS, "/other", "c", 2, c.other)
+		}
 		for run := range 2 { // the second run finds the own log of the first
 			var said strings.Builder
 			must(t, Run(o, &said))

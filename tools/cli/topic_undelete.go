@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gregorbroker/gregor/tools/admin/activity"
 	"github.com/gregorbroker/gregor/tools/admin/topic"
 	"github.com/gregorbroker/gregor/tools/cli/command"
 	"github.com/gregorbroker/gregor/tools/human"
@@ -15,7 +16,7 @@ import (
 
 func newTopicUndeleteCommand(o *Options) *cobra.Command {
 	var choice topic.UndeleteOptions
-	var acceptLoss bool
+	var acceptLoss, ignoreReaders bool
 	cmd := &cobra.Command{
 		Use: "undelete TOPIC", Short: "Recover a deleted topic with its records and settings",
 		Long: `Print from which brokers a deleted topic can return, and what may be lost. With
@@ -25,6 +26,9 @@ The topic keeps its id, and the records keep their offsets. Consumer groups and
 share groups continue where they were, unless you have deleted the group, or it has
 committed in that topic since. A tiered topic returns only under its own name.
 ACLs belong to a name, so set those of the new name before you use --as.
+
+--replace refuses while consumers read the topic that has the name, because they would
+keep their offsets in the other log. It waits up to 20 s to see that they have stopped.
 
 Each partition needs a whole replica that was in sync. A transaction that was open ends
 as in its other partitions; before transaction.version 2 that outcome can be uncertain.
@@ -46,6 +50,11 @@ also needs DELETE, and an open transaction needs READ on __transaction_state.`,
 				return human.Usage("name one topic: gregor topic undelete TOPIC ('gregor topic list --deleted' shows them)")
 			}
 			return Show(cmd, o, func(ctx context.Context, cl *kgo.Client) ([]*topic.Undeletion, error) {
+				if !ignoreReaders {
+					choice.CheckReplaced = func(name string) error {
+						return activity.CheckReplacement(ctx, cl, name, !command.DryRun(cmd), printLinesTo(cmd.ErrOrStderr()))
+					}
+				}
 				u, err := topic.Undelete(ctx, cl, args[0], choice, !command.DryRun(cmd), acceptLoss, func() {
 					fmt.Fprintln(cmd.ErrOrStderr(), "Waiting for transactions to end that were open at the deletion.")
 				})
@@ -63,6 +72,7 @@ also needs DELETE, and an open transaction needs READ on __transaction_state.`,
 	cmd.Flags().StringVar(&choice.As, "as", "", "new `name` for the topic, if its own is taken")
 	cmd.Flags().BoolVar(&choice.Replace, "replace", false,
 		"delete the topic that has taken the name, in the same step; it can be undeleted with --as")
+	cmd.Flags().BoolVar(&ignoreReaders, "ignore-readers", false, "replace a topic although consumers read it")
 	command.Previews(cmd, "bring the topic back")
 	cmd.Flags().BoolVar(&acceptLoss, "accept-loss", false, "continue although the plan shows that records may be lost")
 	return cmd
@@ -82,7 +92,7 @@ func printUndeletion(t io.Writer, list []*topic.Undeletion) {
 		for _, x := range u.Transactions {
 			fmt.Fprintf(t, "%d\t%d\t%d\t%s\n", x.Partition, x.First, x.ProducerID, x.Outcome)
 		}
-		fmt.Fprintln(t, "\nGroups get their offsets back with the topic. Start their consumers afterwards.")
+		fmt.Fprintln(t, "\nGroups get their offsets back with the topic.")
 		if len(u.Losses) > 0 || u.Replaces != "" || u.As != u.Topic {
 			fmt.Fprintln(t, "\nWhat may be lost:")
 		}

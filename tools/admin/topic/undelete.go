@@ -34,13 +34,17 @@ func Undelete(ctx context.Context, cl *kgo.Client, name string, o UndeleteOption
 			u, err = PlanUndelete(ctx, cl, name, o)
 		}
 	}
-	switch {
-	case err != nil:
+	if err != nil {
 		return nil, err
-	case execute:
-		return u, u.Execute(ctx, cl, acceptLoss)
 	}
-	return u, u.checkLosses(acceptLoss)
+	err = u.checkLosses(acceptLoss)
+	if err == nil && u.Replaces != "" && o.CheckReplaced != nil {
+		err = o.CheckReplaced(u.As)
+	}
+	if err != nil || !execute {
+		return u, err
+	}
+	return u, u.Execute(ctx, cl, acceptLoss)
 }
 
 func (u *Undeletion) hasOpenTransaction() bool {

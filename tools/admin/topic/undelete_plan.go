@@ -39,6 +39,8 @@ type UndeleteOptions struct {
 	ID      string // chooses among several deleted topics of one name
 	As      string // a new name
 	Replace bool   // deletes the topic that has the name
+	// CheckReplaced lets Undelete refuse before it deletes that topic. It may be nil.
+	CheckReplaced func(name string) error
 }
 
 // ReturningLog is the log with which a partition returns.

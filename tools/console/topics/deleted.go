@@ -30,7 +30,7 @@ func undeleteForm(r *web.Request) (web.View, error) {
 func planUndelete(r *web.Request) (web.Plan, error) {
 	u, err := topic.PlanUndelete(r.Context(), r.Client, r.FormValue("topic"), topic.UndeleteOptions{ID: r.FormValue("id"), As: strings.TrimSpace(r.FormValue("as"))})
 	if errors.Is(err, topic.ErrNameTaken) {
-		return web.Plan{}, web.Invalid("Another topic has this name, perhaps because a client has created it again. Choose another name, or first delete that topic.")
+		return web.Plan{}, web.Invalid("Another topic has this name, perhaps because a client has created it again. Choose another name, or run 'gregor topic undelete --replace'.")
 	} else if err != nil {
 		return web.Plan{}, web.Explained(r, "topic undelete", err)
 	}

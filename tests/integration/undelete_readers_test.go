@@ -1,0 +1,130 @@
+//go:build synctests
+
+package integration
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
+
+	"github.com/gregorbroker/gregor/tests/rig"
+)
+
+// keepPolling starts a consumer, and returns the function that stops it.
+func (c undeleteCluster) keepPolling(options ...kgo.Opt) (stop func()) {
+	cl := c.NewClient(append([]kgo.Opt{kgo.ConsumeTopics("t"), kgo.FetchMaxWait(500 * time.Millisecond)}, options...)...)
+	ctx, cancel := context.WithCancel(c.Ctx)
+	go func() {
+		for ctx.Err() == nil {
+			cl.PollFetches(ctx)
+		}
+	}()
+	time.Sleep(15 * time.Second)
+	return func() {
+		cancel()
+		cl.Close()
+	}
+}
+
+func TestUndeleteReplacesNoTopicThatConsumersRead(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		c := startWithCoordinator(t, 1)
+		c.CreateTopic("t", nil, []int32{1})
+		c.write("t", "abc")
+		c.commit("g", "t", 1)
+		c.run("delete t", "")
+		c.CreateTopic("t", nil, []int32{1})
+
+		stop := c.keepPolling(kgo.ConsumerGroup("g"))
+		c.refused("undelete t --replace", `read by the members of g,`)
+		c.refused("undelete t --replace --execute", `read by the members of g,`)
+		stop()
+
+		stop = c.keepPolling(kgo.ClientID("assigns"))
+		c.run("undelete t --replace", `read in the last seconds by .*assigns`)
+		c.refused("undelete t --replace --accept-loss --execute", `read by .*assigns.*--ignore-readers`)
+		stop()
+
+		ctx, stopProducer := context.WithCancel(c.Ctx)
+		defer stopProducer()
+		go func(cl *kgo.Client) { // it may be the client that has created the topic again
+			for cl.ProduceSync(ctx, &kgo.Record{Topic: "t"}).FirstErr() == nil && ctx.Err() == nil {
+				time.Sleep(time.Second)
+			}
+		}(c.NewClient())
+		c.Stop(2)
+		c.run("undelete t --replace --execute", `(?s)Waiting.*undeleted`)
+		stopProducer()
+		if got := c.readAs("g", "t", 2); got != "bc" {
+			t.Errorf("the group continues with %q", got)
+		}
+
+		defer c.keepPolling(kgo.ConsumerGroup("g"))()
+		c.run("undelete t --as other-name --execute", "undeleted")
+	})
+}
+
+func TestUndeleteCanIgnoreReaders(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		c := startUndelete(t, rig.Options{})
+		c.CreateTopic("t", nil, []int32{1})
+		c.run("delete t", "")
+		c.CreateTopic("t", nil, []int32{1})
+		defer c.keepPolling()()
+		c.run("undelete t --replace --ignore-readers --execute", "undeleted")
+	})
+}
+
+// awaitFirstFetched waits for the result of a consumer's OffsetFetch for partition 0 of its first topic.
+func (c undeleteCluster) awaitFirstFetched(group string, stable bool, wantOffset int64, wantErr error, topics ...string) {
+	c.T.Helper()
+	cl := c.NewClient(kgo.MaxVersions(kversion.V3_7_0()), kgo.RequestRetries(0))
+	defer cl.Close()
+	c.Await(func() error {
+		req, asked := kmsg.NewPtrOffsetFetchRequest(), kmsg.NewOffsetFetchRequestGroup()
+		asked.Group = group
+		for _, name := range topics {
+			asked.Topics = append(asked.Topics, kmsg.OffsetFetchRequestGroupTopic{Topic: name, Partitions: []int32{0}})
+		}
+		req.RequireStable, req.Groups = stable, []kmsg.OffsetFetchRequestGroup{asked}
+		resp, err := req.RequestWith(c.Ctx, cl)
+		if err != nil || len(resp.Groups[0].Topics) == 0 {
+			return unless(false, "no answer: %v", err)
+		}
+		got := resp.Groups[0].Topics[0].Partitions[0]
+		return unless(got.Offset == wantOffset && kerr.ErrorForCode(got.ErrorCode) == wantErr, "%s gets %+v for %v", group, got, topics)
+	})
+}
+
+func TestAConsumerWithoutAGroupWaitsForItsKeptOffset(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		c := startWithCoordinator(t, 1)
+		for _, name := range []string{"t", "created", "purged"} {
+			c.CreateTopic(name, nil, []int32{1})
+			c.commit("g", name, 4)
+			c.commit("members", name, 4)
+			c.run("delete "+name, "")
+			c.awaitFirstFetched("g", true, -1, kerr.UnstableOffsetCommit, name)
+		}
+		c.awaitFirstFetched("g", true, -1, kerr.UnstableOffsetCommit, "t", "purged")
+		c.awaitFirstFetched("g", false, -1, nil, "t")
+		c.awaitFirstFetched("g", true, -1, nil, "t", "other")
+		c.awaitFirstFetched("g", true, -1, nil, "never")
+		c.awaitFirstFetched("new", true, -1, nil, "t")
+		stop := c.keepPolling(kgo.ConsumerGroup("members"), kgo.ConsumeTopics("other"), kgo.ServerSideBalancer())
+		c.awaitFirstFetched("members", true, -1, nil, "t")
+		stop()
+
+		c.CreateTopic("created", nil, []int32{1})
+		c.awaitFirstFetched("g", true, -1, nil, "created")
+		c.run("delete purged --purge --execute", "")
+		c.awaitFirstFetched("g", true, -1, nil, "purged")
+		c.run("undelete t --execute", "undeleted")
+		c.awaitFirstFetched("g", true, 4, nil, "t")
+	})
+}

@@ -1,0 +1,48 @@
+package activity
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregorbroker/gregor/tools/admin/topic"
+	"github.com/gregorbroker/gregor/tools/human"
+)
+
+// CheckReplacement rejects the replacement of a topic that consumers read. A consumer would keep its position in the other
+// log, skip or repeat records, and commit that. Unless `executes` is set, recent readers are only a notice.
+//
+// What cannot be asked is a notice too, because a broker that is down must not prevent an undeletion.
+func CheckReplacement(ctx context.Context, cl *kgo.Client, name string, executes bool, notice func(string)) error {
+	const fix = "which would continue at their present offsets in the other log, and skip or repeat records: stop them first, or add --ignore-readers"
+	limited, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	groups, err := Groups(limited, cl, []topic.Topic{{Topic: name}})
+	isQueue := func(g Group) bool { return strings.EqualFold(g.Type, "share") } // the broker keeps its position
+	if readers := Active(slices.DeleteFunc(groups[name], isQueue)); len(readers) > 0 {
+		return fmt.Errorf("the topic that has the name %s is read by the members of %s, %s", name, human.Text(human.Some(readers)), fix)
+	}
+	if err != nil {
+		notice(fmt.Sprintf("Not all groups of %s are known: %s.", name, firstLine(err)))
+	}
+	var incomplete error
+	check := StopCheck{Topic: name, OnlyReaders: true, Waits: executes, Notice: notice, Inspect: func(a *Activity) error {
+		incomplete = a.Incomplete()
+		return nil
+	}}
+	clients, err := check.Run(ctx, cl)
+	switch {
+	case err != nil:
+		return fmt.Errorf("look for the readers of the topic that has the name: %w", err)
+	case clients != "" && executes:
+		return fmt.Errorf("the topic that has the name %s is read by %s, %s", name, clients, fix)
+	case clients != "":
+		notice(fmt.Sprintf("%s was read in the last seconds by %s. --execute refuses while that goes on.", name, clients))
+	case incomplete != nil:
+		notice(fmt.Sprintf("Not all readers of %s are known: %v.", name, incomplete))
+	}
+	return nil
+}
