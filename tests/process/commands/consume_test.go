@@ -264,6 +264,9 @@ func TestConsumeWithAGroup(t *testing.T) {
 		t.Fatalf("the member begins with %q, want d", member.stdout.Text())
 	}
 	p.run("consume t -g g").want(1, `^$`, `group g has 1 member: stop them`)
+	const reset = "kafka-consumer-groups.sh --reset-offsets --group g --topic t --to-earliest "
+	p.run(reset+"--dry-run").want(0, `can only be reset if the group 'g' is inactive`, `^$`)
+	p.run(reset+"--execute").want(1, `can only be reset if the group 'g' is inactive`, `^$`)
 	member.interrupt(0)
 	writeValues(t, cl, "t", 0, "e")
 
