@@ -58,7 +58,7 @@ func ConfigCommand() *cobra.Command {
 		}),
 		command.Acts(&cobra.Command{
 			Use: "unset KIND [NAME] KEY...", Short: "Reset configuration values to their defaults", Args: atLeastConfigArgs(2, unsetForm),
-			Example: "  gregor config unset topic orders retention.ms -b broker:9092",
+			Example: "  gregor config unset topic orders retention.ms -b broker:9092\n  gregor config unset broker log.cleaner.threads      # all brokers",
 			RunE:    func(cmd *cobra.Command, args []string) error { return unsetConfigs(cmd, &o, args) },
 		}))
 	for _, sub := range cmd.Commands() {
@@ -113,7 +113,7 @@ func unsetConfigs(cmd *cobra.Command, o *Options, args []string) error {
 		first = 1
 	}
 	if len(args) == first {
-		return human.Usage("write %s; only broker needs no name, which then means all brokers", unsetForm)
+		return human.Usage("a key is missing: write %s", unsetForm)
 	}
 	of, err := configResource(args[:first])
 	if err != nil {

@@ -39,7 +39,10 @@ func Undelete(ctx context.Context, cl *kgo.Client, name string, o UndeleteOption
 	}
 	err = u.checkLosses(acceptLoss)
 	if err == nil && u.Replaces != "" && o.CheckReplaced != nil {
-		err = o.CheckReplaced(u.As)
+		if err = o.CheckReplaced(u.As); err == nil && execute { // the check may have waited, so the plan is made again
+			o.ID, o.CheckReplaced = u.ID, nil
+			return Undelete(ctx, cl, name, o, execute, acceptLoss, waiting)
+		}
 	}
 	if err != nil || !execute {
 		return u, err

@@ -69,9 +69,10 @@ With --share it reads as a member of a share group, and accepts each record afte
 It ends when no record is available. With --count it locks no more records than it prints.
 
 On Linux, a group counts a line in a pipe as printed when the next program has read it. So the group
-keeps the records that 'head' or an interrupted shell loop leaves. Lines that a program reads ahead
-count too, as with 'jq | head', or with 'head' after 1,000 lines. A command that ends by itself
-waits one second for the first read, and --timeout for each later one; then all lines count.
+keeps the records that 'head' (up to 1,000 lines) or an interrupted shell loop leaves. Lines that a program
+reads ahead count too, as with 'jq | head'. So do the lines in the pipe when a consumer group rebalances,
+when another process writes to the pipe, or when a command that ends by itself has waited:
+5 s for the first read, or --timeout for a later one.
 
 With --decode a record that does not fit its schema is printed as stored, and the exit code is 1.
 If the registry fails, it stops before the record. 'gregor help schema' describes the JSON.

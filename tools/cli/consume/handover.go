@@ -11,8 +11,11 @@ const (
 	// singleLines is the number of lines that enter the pipe one at a time. A reader such as head reads all that the pipe
 	// contains, and discards the lines that it does not want. A single line costs about 0.1 ms.
 	singleLines = 1000
-	// progressInterval is the time between two looks at a slow reader.
+	// progressInterval is the time between two looks at a slow reader. It also limits the waits for single lines, because a
+	// reader may need the same time for each read, whatever its size.
 	progressInterval = time.Second
+	// startIntervals is the number of those intervals that a reader gets for its first read.
+	startIntervals = 5
 	// Linux has no event for an empty pipe, so the writer asks at intervals within these bounds.
 	shortestPipeWait, longestPipeWait = 10 * time.Microsecond, 20 * time.Millisecond
 
@@ -27,22 +30,30 @@ type handover struct {
 	stallLimit time.Duration
 	interval   time.Duration
 
-	singles  atomic.Int32 // the lines that are still to be written one at a time
-	isBulk   atomic.Bool  // the last write was not one of them
-	isPaused atomic.Bool  // a written line counts as printed
-	hasRead  bool
-	isEnded  bool // the pause is permanent
+	// Only the goroutine that writes changes these fields.
+	singles     int           // the lines that were written one at a time
+	singlesTime time.Duration // the waits for them, except the first
+	isBulk      bool          // the last write was no single line
+	pending     int           // bytes that were written since the pipe was last empty
+
+	hasRead  atomic.Bool
+	isPaused atomic.Bool // a written line counts as printed
+	isEnded  atomic.Bool // the pause is permanent
 }
 
 // AwaitReader makes Print wait until the reader of a pipe has read the lines. It does nothing for other outputs.
 //
 // A parent process may read only after this process has exited. So the waiting ends for good if the reader stalls for
-// `stallLimit`, or has not begun to read after a second.
+// `stallLimit`, or has not begun to read after five seconds.
 func (o *Output) AwaitReader(stallLimit time.Duration) {
 	if p, isPipe := pipeOf(o.out); isPipe {
 		o.handover = &handover{pipe: p, stallLimit: stallLimit, interval: progressInterval}
-		o.handover.singles.Store(singleLines)
 	}
+}
+
+func (h *handover) end() {
+	h.isEnded.Store(true)
+	h.isPaused.Store(true)
 }
 
 // takeSingle reports whether the next line is written alone, and into an empty pipe.
@@ -50,12 +61,26 @@ func (h *handover) takeSingle() bool {
 	if h == nil {
 		return false
 	}
-	isSingle := !h.isPaused.Load() && h.singles.Load() > 0
-	if isSingle {
-		h.singles.Add(-1)
+	h.isBulk = h.isPaused.Load() || h.singles >= singleLines || h.singlesTime >= h.interval
+	return !h.isBulk
+}
+
+// afterWrite waits for the reader if the bytes were a single line.
+func (h *handover) afterWrite(bytes int) error {
+	if h == nil {
+		return nil
 	}
-	h.isBulk.Store(!isSingle)
-	return isSingle
+	h.pending += bytes
+	if h.isBulk {
+		return nil
+	}
+	began := time.Now()
+	err := h.awaitEmpty()
+	if h.singles > 0 {
+		h.singlesTime += time.Since(began)
+	}
+	h.singles++
+	return err
 }
 
 // awaitEmpty returns EPIPE if the reader has left bytes in the pipe for good.
@@ -63,13 +88,20 @@ func (h *handover) awaitEmpty() error {
 	isClosed := false
 	for began := time.Now(); h != nil && !h.isPaused.Load(); {
 		unread, err := h.pipe.unread()
-		if err != nil || unread == 0 {
+		switch {
+		case err != nil:
 			return err
-		}
-		if isClosed {
+		case unread == 0:
+			h.pending = 0
+			h.hasRead.Store(true)
+			return nil
+		case isClosed:
 			return syscall.EPIPE
+		case unread > h.pending && time.Since(began) >= h.interval: // another process writes too, and may never let the pipe drain
+			h.end()
+		default:
+			isClosed = h.pipe.awaitClose(min(max(time.Since(began)/4, shortestPipeWait), longestPipeWait))
 		}
-		isClosed = h.pipe.awaitClose(min(max(time.Since(began)/4, shortestPipeWait), longestPipeWait))
 	}
 	return nil
 }
@@ -83,19 +115,21 @@ func (h *handover) readBytes(written int) int {
 	return written - unread
 }
 
-// usedBytes is readBytes after a failed write. It returns 0 if the reader may have discarded what it has read.
+// usedBytes is readBytes after the writer has failed. It returns 0 if a reader as fast as head may have discarded lines.
 func (h *handover) usedBytes(written int) int {
-	if h == nil || h.isBulk.Load() {
+	if h == nil || h.isBulk && h.singlesTime < h.interval {
 		return 0
 	}
 	return max(h.readBytes(written), 0)
 }
 
-// observeSlowReader is called at intervals, with the time since the reader has last read.
-func (h *handover) observeSlowReader(stalledFor time.Duration) {
-	h.singles.Store(singleLines) // they cost a slow reader nothing
-	if h.stallLimit != noStallLimit && (!h.hasRead || stalledFor >= h.stallLimit) {
-		h.isEnded = true
-		h.isPaused.Store(true)
+// observeStall is called at intervals, with the time since the reader has last read.
+func (h *handover) observeStall(stalledFor time.Duration) {
+	limit := h.stallLimit
+	if limit != noStallLimit && !h.hasRead.Load() {
+		limit = startIntervals * h.interval
+	}
+	if stalledFor >= limit {
+		h.end()
 	}
 }

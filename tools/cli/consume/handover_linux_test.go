@@ -90,9 +90,10 @@ func TestRecordsThatAFilterLeavesOutAreNoSingleLines(t *testing.T) {
 
 func TestASignalThatEndsTheReaderLeavesItsNextLineUnprinted(t *testing.T) {
 	p, reader := pipedPrinter(t, noStallLimit, time.Millisecond)
+	p.out.handover.singlesTime = time.Hour // it is known to be slow
 	ctx, signal := context.WithCancel(t.Context())
 	defer signal()
-	go readLikeHead(reader, 3)
+	go readLikeHead(io.LimitReader(reader, 30), 3)
 	p.out.WhileWaiting = func(printed int) bool {
 		if printed == 3 {
 			signal()
@@ -117,7 +118,7 @@ func TestAReaderThatWaitsForTheExitGetsAllLines(t *testing.T) {
 	} {
 		p, reader := pipedPrinter(t, c.stallLimit, time.Millisecond)
 		p.out.WhileWaiting = func(int) bool { return c.goesOn }
-		p.out.handover.hasRead = c.hasRead
+		p.out.handover.hasRead.Store(c.hasRead)
 		for range 2 {
 			if printed, err := p.printConsumed(t.Context(), numberedRecords(20, 10)); printed != 20 || err != nil {
 				t.Errorf("%s: %d records count as printed: %v", name, printed, err)
@@ -126,5 +127,35 @@ func TestAReaderThatWaitsForTheExitGetsAllLines(t *testing.T) {
 		if _, err := io.ReadFull(reader, make([]byte, 400)); err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
+	}
+}
+
+func TestAReaderThatIsSlowForEachReadGetsManyLinesAtOnce(t *testing.T) {
+	p, reader := pipedPrinter(t, noStallLimit, 10*time.Millisecond)
+	reads := make(chan int)
+	go func() {
+		count, buffer := 0, make([]byte, 1<<16)
+		for left := 10 * 2 * singleLines; left > 0; count++ {
+			time.Sleep(2 * time.Millisecond)
+			n, _ := reader.Read(buffer)
+			left -= n
+		}
+		reads <- count
+	}()
+	if _, err := p.printConsumed(t.Context(), numberedRecords(2*singleLines, 10)); err != nil {
+		t.Fatal(err)
+	}
+	if count := <-reads; count > singleLines/2 {
+		t.Errorf("the reader needed %d reads", count)
+	}
+}
+
+func TestAnotherWriterOfThePipeEndsTheWaiting(t *testing.T) {
+	p, _ := pipedPrinter(t, noStallLimit, time.Millisecond)
+	if _, err := io.WriteString(p.out.out, "another line\n"); err != nil {
+		t.Fatal(err)
+	}
+	if printed, err := p.printConsumed(t.Context(), numberedRecords(20, 10)); printed != 20 || err != nil {
+		t.Errorf("%d records count as printed: %v", printed, err)
 	}
 }

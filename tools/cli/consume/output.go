@@ -58,7 +58,7 @@ func NewOutput(out io.Writer) *Output {
 // the error is that of ctx, or ErrCutLine.
 func (o *Output) Print(ctx context.Context, next func(lines []byte) ([]byte, error)) (printed int, _ error) {
 	if h := o.handover; h != nil {
-		h.isPaused.Store(h.isEnded)
+		h.isPaused.Store(h.isEnded.Load())
 	}
 	var nextErr error
 	for nextErr == nil {
@@ -155,9 +155,6 @@ func (o *Output) awaitWriter(ctx context.Context, done <-chan error, written *at
 		}
 		select {
 		case err := <-done:
-			if h != nil {
-				h.hasRead = true // or the waiting has ended
-			}
 			return true, err
 		case <-ctx.Done():
 			return false, nil
@@ -165,9 +162,9 @@ func (o *Output) awaitWriter(ctx context.Context, done <-chan error, written *at
 		}
 		if bytes := h.readBytes(int(written.Load())); bytes > read {
 			read, readAt = bytes, time.Now()
-			h.hasRead = true
+			h.hasRead.Store(true)
 		}
-		h.observeSlowReader(time.Since(readAt))
+		h.observeStall(time.Since(readAt))
 		if o.WhileWaiting != nil && !o.WhileWaiting(printed+o.recordsIn(read)) {
 			h.isPaused.Store(true)
 		}
@@ -180,7 +177,7 @@ func (o *Output) writePieces(ctx context.Context, written *atomic.Int64) error {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		isSingle := o.handover.takeSingle()
+		isSingle, pieceStart := o.handover.takeSingle(), start
 		for next++; next < len(o.ends) && (o.ends[next-1] == start || !isSingle && o.ends[next]-start <= o.pieceBytes); {
 			next++
 		}
@@ -192,10 +189,8 @@ func (o *Output) writePieces(ctx context.Context, written *atomic.Int64) error {
 				return err
 			}
 		}
-		if isSingle {
-			if err := o.handover.awaitEmpty(); err != nil {
-				return err
-			}
+		if err := o.handover.afterWrite(start - pieceStart); err != nil {
+			return err
 		}
 	}
 	return nil

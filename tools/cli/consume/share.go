@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	maxShareRecords = 500 // in one fetch
+	smallShareRecords, maxShareRecords = 24, 500 // in one fetch
 	// shareCheckInterval is the time without records after which a member asks whether any are available.
 	shareCheckInterval = 500 * time.Millisecond
 	// busyTimeout is the time for which a member waits for records that other members may have.
@@ -28,10 +28,10 @@ const (
 // shareReader prints records as a member of a share group, and accepts them afterwards.
 type shareReader struct {
 	*flags
-	topics []string
-	print  *printer
-	left   int64 // records to print; negative for all
-	quick  int64 // records that were printed without a long wait
+	topics  []string
+	print   *printer
+	left    int64 // records to print; negative for all
+	printed int64
 }
 
 // run returns nil after a signal, because every record is then either printed and accepted, or available again.
@@ -53,13 +53,15 @@ func (s *shareReader) run(ctx context.Context) error {
 	return nil
 }
 
-// largestFetch limits the records that a closed pipe leaves unprinted to the number of those that it has taken, or to one.
-// Each of them loses one of its deliveries. For the same reason, no fetch asks for more than s.left records.
+// largestFetch limits the records that a closed pipe leaves unprinted to about twice those that it has taken, because each of
+// them loses one of its deliveries. For the same reason, no fetch asks for more than s.left records. The sizes are few,
+// because a new member waits for a rebalance.
 func (s *shareReader) largestFetch() int64 {
-	for _, size := range []int64{maxShareRecords, 64, 8} {
-		if s.quick >= size || s.print.out.handover == nil {
-			return size
-		}
+	switch {
+	case s.print.out.handover == nil || s.count > 0 || s.printed >= maxShareRecords/2:
+		return maxShareRecords
+	case s.printed >= smallShareRecords/2:
+		return smallShareRecords
 	}
 	return 1
 }
@@ -77,15 +79,13 @@ func (s *shareReader) join(ctx context.Context, size int64) error {
 	defer cli.WatchLeaders(ctx, cl, s.topics, nil)()
 	for largest := s.largestFetch(); (s.left < 0 || s.left >= size) && largest == s.largestFetch(); {
 		records, err := s.poll(ctx, cl)
-		printed, began := 0, time.Now()
+		printed := 0
 		if err == nil {
 			s.print.out.WhileWaiting = acks.keepLocks(records)
 			printed, err = s.print.printConsumed(ctx, records)
 		}
 		s.left -= int64(printed)
-		if time.Since(began) < progressInterval { // larger fetches would only keep records from the other members
-			s.quick += int64(printed)
-		}
+		s.printed += int64(printed)
 		accept(records[:printed])
 		if cl.MarkAcks(kgo.AckRelease); printed == 0 { // it marks the records that have no status yet
 			return err
