@@ -13,12 +13,11 @@ import (
 // maxCurrentAge is the age up to which the node's own log counts as current. An older one may be from a restored volume.
 const maxCurrentAge = time.Hour
 
-// suspendRetention keeps outdated settings from deleting records. Nothing shows whether a copy has the last settings, so the
-// source is trusted only if it is, or continues, a recent log of the recovered controller itself.
+// suspendRetention keeps outdated settings from deleting records. Nothing shows whether a copy has the last settings, so only
+// a recent log of the recovered controller itself is trusted. With a copy beside it, that log may have been restored too.
 func (p *plan) suspendRetention() []records.Record {
-	own := p.copies[0]
-	isCurrent := own.err == nil && !own.contradicts(p.source) && p.Now.Sub(time.UnixMilli(own.AppendTime)) <= maxCurrentAge
-	if isCurrent && len(p.Adopt) == 0 && len(p.unknown) == 0 {
+	isRecent := p.Now.Sub(time.UnixMilli(p.source.AppendTime)) <= maxCurrentAge
+	if isRecent && len(p.From) == 0 && len(p.Adopt) == 0 && len(p.unknown) == 0 {
 		return nil
 	}
 	return []records.Record{&records.ConfigRecord{ResourceType: image.BrokerResource, Name: prop.GregorRetentionSuspended.Name(), Value: new("true")}}

@@ -16,7 +16,7 @@ func TestRetentionIsSuspendedUnlessTheOwnLogIsRecent(t *testing.T) {
 		suspends   bool
 	}{
 		"the own log":                 {own: aged(maxCurrentAge, 1)},
-		"a copy that continues it":    {own: aged(0, 1), other: aged(0, 2)},
+		"a copy of the own log":       {own: aged(0, 1), other: aged(0, 1), suspends: true},
 		"an old own log":              {own: aged(maxCurrentAge+time.Second, 1), suspends: true},
 		"an adoption":                 {own: aged(0, 1), adopt: []string{"/own"}, suspends: true},
 		"only a copy":                 {other: aged(0, 1), suspends: true},

@@ -22,6 +22,7 @@ import (
 	"github.com/gregorbroker/gregor/storage/partlog"
 	"github.com/gregorbroker/gregor/storage/vfs"
 	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tools/cli"
 )
 
 // lostQuorum is a cluster that remembers the acknowledged values of each topic. Topics have one partition.
@@ -336,6 +337,10 @@ func TestRecoveryOfTwoControllersIsRefusedOrReported(t *testing.T) {
 		c.dropMetadata(3, 4)
 		c.Must(errors.Join(c.Override(3, "controller.quorum.auto.join.enable", "true"), c.Override(4, "controller.quorum.auto.join.enable", "true")))
 		c.launch(3, 4)
+		c.Await(func() error {
+			_, err := c.CommandAt(1, cli.ConfigCommand(), "unset", "broker", "gregor.retention.suspended", "--execute")
+			return err
+		})
 		c.Await(func() error { return matchOutput(c.Rig, 1, "doctor", "Nothing is wrong") })
 		c.verify()
 	})

@@ -172,7 +172,7 @@ func TestOffsetsBelongToOneOfTheTopicsWithAName(t *testing.T) {
 		c.CreateTopic("t", nil, []int32{1})
 		c.write("t", "xy")
 		c.wantCommitted("g", "")
-		if got := c.readAs("first", "t", 1); got != "x" {
+		if got := c.readAs("first", "t", 1, kgo.ClientID("reader")); got != "x" {
 			t.Errorf("the group begins the new topic with %q", got)
 		}
 		c.commit("g", "t", 2)

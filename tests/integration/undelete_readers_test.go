@@ -50,13 +50,25 @@ func TestUndeleteReplacesNoTopicThatConsumersRead(t *testing.T) {
 		c.refused("undelete t --replace --accept-loss --execute", `read by .*assigns.*--ignore-readers`)
 		stop()
 
+		busy := c.NewClient(kgo.ClientID("busy"), kgo.ConsumeTopics("t"))
+		c.write("t", "x")
+		c.Must(busy.PollFetches(c.Ctx).Err())
+		busy.PauseFetchTopics("t")
+		time.Sleep(time.Minute)
+		c.Must(busy.Ping(c.Ctx))
+		c.refused("undelete t --replace --execute", `still connected \([^)]*busy\)`)
+		busy.ResumeFetchTopics("t")
+		c.write("t", "y")
+		c.Must(busy.PollFetches(c.Ctx).Err())
+		busy.Close()
+
 		ctx, stopProducer := context.WithCancel(c.Ctx)
 		defer stopProducer()
 		go func(cl *kgo.Client) { // it may be the client that has created the topic again
 			for cl.ProduceSync(ctx, &kgo.Record{Topic: "t"}).FirstErr() == nil && ctx.Err() == nil {
 				time.Sleep(time.Second)
 			}
-		}(c.NewClient())
+		}(c.NewClient(kgo.ClientID("producer")))
 		c.Stop(2)
 		c.run("undelete t --replace --execute", `(?s)Waiting.*undeleted`)
 		stopProducer()

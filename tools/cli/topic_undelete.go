@@ -27,8 +27,9 @@ share groups continue where they were, unless you have deleted the group, or it 
 committed in that topic since. A tiered topic returns only under its own name.
 ACLs belong to a name, so set those of the new name before you use --as.
 
---replace refuses while consumers read the topic that has the name, because they would
-keep their offsets in the other log. It waits up to 20 s to see that they have stopped.
+--replace refuses while a client that has read the topic with that name is connected,
+because it would keep its offsets in the other log. It knows a client by its user and
+client id, which a producer may share, and waits up to 20 s after the last read.
 
 Each partition needs a whole replica that was in sync. A transaction that was open ends
 as in its other partitions; before transaction.version 2 that outcome can be uncertain.

@@ -137,7 +137,16 @@ func runConsoleConsumer(ctx context.Context, c *call) error {
 		return err
 	}
 	defer cl.Close()
-	err = c.consume(ctx, cl, f, group != "", func(printed []*kgo.Record) error {
+	var track readerTracker
+	if group != "" {
+		track = func(records []*kgo.Record) func(int) bool {
+			return func(printed int) bool {
+				cl.MarkCommitRecords(records[:printed]...)
+				return true
+			}
+		}
+	}
+	err = c.consume(ctx, cl, f, track, func(printed []*kgo.Record) error {
 		cl.MarkCommitRecords(printed...)
 		return nil
 	})
@@ -156,9 +165,12 @@ func commitMarked(ctx context.Context, cl *kgo.Client) error {
 	return nil
 }
 
+// readerTracker returns consume.Output.WhileWaiting for the records of one poll.
+type readerTracker func(records []*kgo.Record) func(printed int) bool
+
 // consume prints records until a signal, --max-messages or --timeout-ms ends it. After each poll with records it calls
-// `done` with those that have reached the output. `keepsProgress` means that a later run continues after them.
-func (c *call) consume(ctx context.Context, cl *kgo.Client, f *formatter, keepsProgress bool, done func(printed []*kgo.Record) error) error {
+// `done` with those that have reached the output. `track` is nil unless a later run continues after them.
+func (c *call) consume(ctx context.Context, cl *kgo.Client, f *formatter, track readerTracker, done func(printed []*kgo.Record) error) error {
 	signal.Ignore(syscall.SIGPIPE) // a member that dies at a closed pipe keeps its partitions until its session ends
 	var topics []string
 	var partitions []int32
@@ -170,8 +182,8 @@ func (c *call) consume(ctx context.Context, cl *kgo.Client, f *formatter, keepsP
 	}
 	defer cli.WatchLeaders(ctx, cl, topics, partitions)()
 	out, count := consume.NewOutput(c.out.(*output).Writer), int64(0) // a write that is given up must not share the error of c.out
-	if keepsProgress {
-		out.AwaitReader(0) // long enough for head, and too short for a lock to expire
+	if track != nil {
+		out.AwaitReader(c.has("max-messages") || c.has("timeout-ms"))
 	}
 	defer func() {
 		fmt.Fprintf(c.err, "Processed a total of %d messages\n", count)
@@ -191,6 +203,9 @@ func (c *call) consume(ctx context.Context, cl *kgo.Client, f *formatter, keepsP
 		if records := fetches.Records(); len(records) > 0 {
 			if most >= 0 {
 				records = records[:min(int64(len(records)), most-count)]
+			}
+			if track != nil {
+				out.WhileWaiting = track(records)
 			}
 			printed, err := out.Print(ctx, f.lines(records))
 			count += int64(printed)

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -64,31 +63,16 @@ func runConsoleShareConsumer(ctx context.Context, c *call) error {
 	if most := c.number("max-messages", -1); most > 0 { // a record that is fetched and not printed loses one of its deliveries
 		size = min(size, most)
 	}
-	var refused atomic.Pointer[error]
-	cl, err := c.open(kgo.ClientID(cmp.Or(p["client.id"], "console-share-consumer")), kgo.ShareGroup(cmp.Or(c.value("group"), p["group.id"], "console-share-consumer")),
-		kgo.ConsumeTopics(c.value("topic")), kgo.ShareMaxRecords(int32(size)), kgo.ShareMaxRecordsStrict(), consume.OneFetchPerPoll(), kgo.FetchMaxWait(500*time.Millisecond),
-		kgo.ShareAckCallback(func(_ *kgo.Client, results kgo.ShareAckResults) {
-			if err := results.Error(); err != nil {
-				refused.Store(&err)
-			}
-		}))
+	acks := consume.ShareAcks{Status: map[string]kgo.AckStatus{"": kgo.AckAccept, "reject": kgo.AckReject, "release": kgo.AckRelease}[c.only("reject", "release")]}
+	cl, err := c.open(append(acks.Options(), kgo.ClientID(cmp.Or(p["client.id"], "console-share-consumer")),
+		kgo.ShareGroup(cmp.Or(c.value("group"), p["group.id"], "console-share-consumer")), kgo.ConsumeTopics(c.value("topic")),
+		kgo.ShareMaxRecords(int32(size)), kgo.ShareMaxRecordsStrict(), consume.OneFetchPerPoll(), kgo.FetchMaxWait(500*time.Millisecond))...)
 	if err != nil {
 		return err
 	}
 	defer cl.Close()
-	status := map[string]kgo.AckStatus{"": kgo.AckAccept, "reject": kgo.AckReject, "release": kgo.AckRelease}[c.only("reject", "release")]
-	return c.consume(ctx, cl, f, true, func(printed []*kgo.Record) error {
-		for _, r := range printed {
-			r.Ack(status)
-		}
-		cl.MarkAcks(kgo.AckRelease) // the records that have no status yet
-		limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), finishTimeout)
-		defer cancel()
-		err := cl.FlushAcks(limited)
-		if r := refused.Load(); r != nil {
-			err = *r
-		}
-		if err != nil {
+	return c.consume(ctx, cl, f, acks.KeepLocks, func(printed []*kgo.Record) error {
+		if err := acks.Finish(printed); err != nil {
 			return tolerate(errors.New("Printed records were not acknowledged, and will be delivered again: " + exception(err, "")))
 		}
 		return nil

@@ -29,7 +29,7 @@ func TestAGroupKeepsWhatAClosedPipeLeaves(t *testing.T) {
 	q := startQueueCluster(t, 1, rig.Topic{Name: "jobs"})
 	q.run("share create queue jobs --retry-delay 0", 0, "created")
 	q.produce(q.cl, "jobs", 0, numberedJobs(700)...)
-	for _, line := range []string{"consume jobs -g reader --timeout 1h", "consume jobs -g member -f", "consume jobs --share queue -f"} {
+	for _, line := range []string{"consume jobs -g reader", "consume jobs -g member -f", "consume jobs --share queue -f"} {
 		head := q.startInto(line, "job4.")
 		q.Must(head.pipe.Close())
 		if said := head.AwaitExit(1); !strings.Contains(said, "the group keeps the records") {
@@ -43,6 +43,20 @@ func TestAGroupKeepsWhatAClosedPipeLeaves(t *testing.T) {
 			t.Errorf("job %d has delivery %d", r.Offset, r.DeliveryCount())
 		}
 	}).Close()
+}
+
+func TestKafkasConsumersKeepWhatAClosedPipeLeaves(t *testing.T) {
+	q := startQueueCluster(t, 1, rig.Topic{Name: "jobs"})
+	q.run("share create queue jobs --retry-delay 0", 0, "created")
+	q.produce(q.cl, "jobs", 0, numberedJobs(50)...)
+	for _, line := range []string{"kafka-console-consumer.sh --from-beginning --group member", "kafka-console-share-consumer.sh --group queue"} {
+		head := startPiped(t, append(strings.Split(line, " "), "--topic", "jobs", "--bootstrap-server", q.Addrs()[0])...)
+		head.await("job4.")
+		q.Must(head.pipe.Close())
+		head.AwaitExit(0)
+	}
+	q.run("consume jobs -g member -n 1", 0, `^job5\.\n$`)
+	q.awaitLag("queue", 1, 45)
 }
 
 func TestASlowReaderKeepsTheLockOfItsNextJob(t *testing.T) {

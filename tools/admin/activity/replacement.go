@@ -1,11 +1,14 @@
 package activity
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor/tools/admin/topic"
@@ -25,24 +28,30 @@ func CheckReplacement(ctx context.Context, cl *kgo.Client, name string, executes
 	if readers := Active(slices.DeleteFunc(groups[name], isQueue)); len(readers) > 0 {
 		return fmt.Errorf("the topic that has the name %s is read by the members of %s, %s", name, human.Text(human.Some(readers)), fix)
 	}
-	if err != nil {
-		notice(fmt.Sprintf("Not all groups of %s are known: %s.", name, firstLine(err)))
+	if err != nil && !errors.Is(err, kerr.GroupAuthorizationFailed) { // their members are among the connected readers
+		notice(fmt.Sprintf("Not all groups of %s are known: %s", name, firstLine(err)))
 	}
-	var incomplete error
+	var latest *Activity
 	check := StopCheck{Topic: name, OnlyReaders: true, Waits: executes, Notice: notice, Inspect: func(a *Activity) error {
-		incomplete = a.Incomplete()
+		latest = a
 		return nil
 	}}
-	clients, err := check.Run(ctx, cl)
+	recent, err := check.Run(ctx, cl)
 	switch {
 	case err != nil:
 		return fmt.Errorf("look for the readers of the topic that has the name: %w", err)
-	case clients != "" && executes:
-		return fmt.Errorf("the topic that has the name %s is read by %s, %s", name, clients, fix)
-	case clients != "":
-		notice(fmt.Sprintf("%s was read in the last seconds by %s. --execute refuses while that goes on.", name, clients))
-	case incomplete != nil:
-		notice(fmt.Sprintf("Not all readers of %s are known: %v.", name, incomplete))
+	case recent != "" && executes:
+		return fmt.Errorf("the topic that has the name %s is read by %s, %s", name, recent, fix)
+	case recent != "":
+		notice(fmt.Sprintf("%s was read in the last seconds by %s. --execute refuses while that goes on.", name, recent))
+		return nil
+	}
+	connected, err := connectedReaders(ctx, cl, latest)
+	if len(connected) > 0 {
+		return fmt.Errorf("the topic that has the name %s was read by clients that are still connected (%s), %s", name, human.Some(connected), fix)
+	}
+	if err = cmp.Or(latest.Incomplete(), err); err != nil {
+		notice(fmt.Sprintf("Not all readers of %s are known, so check that they have stopped: %s", name, firstLine(err)))
 	}
 	return nil
 }

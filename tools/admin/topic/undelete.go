@@ -94,7 +94,7 @@ func (u *Undeletion) Execute(ctx context.Context, cl *kgo.Client, acceptLoss boo
 }
 
 // ErrNameTaken means that another topic has the name under which a deleted one is to return.
-var ErrNameTaken = errors.New("add --replace, or choose another name with --as")
+var ErrNameTaken = errors.New("stop its consumers and add --replace, or choose another name with --as")
 
 // create asks the controller for the topic.
 func (u *Undeletion) create(ctx context.Context, cl *kgo.Client, validateOnly bool) error {

@@ -71,8 +71,7 @@ It ends when no record is available. With --count it locks no more records than 
 On Linux, a group counts a line in a pipe as printed when the next program has read it. So the group
 keeps the records that 'head' (up to 1,000 lines) or an interrupted shell loop leaves. Lines that a program
 reads ahead count too, as with 'jq | head'. So do the lines in the pipe when a consumer group rebalances,
-when another process writes to the pipe, or when a command that ends by itself has waited:
-5 s for the first read, or --timeout for a later one.
+when another process writes to the pipe, or, without --follow, when nothing has read it within 5 s.
 
 With --decode a record that does not fit its schema is printed as stored, and the exit code is 1.
 If the registry fails, it stops before the record. 'gregor help schema' describes the JSON.

@@ -1,10 +1,11 @@
 package consume
 
 import (
-	"math"
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"github.com/gregorbroker/gregor/tools/cli/command"
 )
 
 const (
@@ -16,19 +17,18 @@ const (
 	progressInterval = time.Second
 	// startIntervals is the number of those intervals that a reader gets for its first read.
 	startIntervals = 5
+	// noticeIntervals is the number of intervals without a read after which the user learns why nothing happens.
+	noticeIntervals = 30
 	// Linux has no event for an empty pipe, so the writer asks at intervals within these bounds.
 	shortestPipeWait, longestPipeWait = 10 * time.Microsecond, 20 * time.Millisecond
-
-	// noStallLimit is for a command that never exits by itself, so that no reader waits for its exit.
-	noStallLimit time.Duration = math.MaxInt64
 )
 
 // handover lets a line count as printed only when the reader of a pipe has read it. A group would lose the other lines
 // if the reader exits.
 type handover struct {
-	pipe       pipe
-	stallLimit time.Duration
-	interval   time.Duration
+	pipe     pipe
+	mayExit  bool // the command can end without a signal
+	interval time.Duration
 
 	// Only the goroutine that writes changes these fields.
 	singles     int           // the lines that were written one at a time
@@ -36,22 +36,24 @@ type handover struct {
 	isBulk      bool          // the last write was no single line
 	pending     int           // bytes that were written since the pipe was last empty
 
-	hasRead  atomic.Bool
-	isPaused atomic.Bool // a written line counts as printed
-	isEnded  atomic.Bool // the pause is permanent
+	hasRead     atomic.Bool
+	isPaused    atomic.Bool // a written line counts as printed
+	isEnded     atomic.Bool // the pause is permanent
+	toldOfStall bool
 }
 
 // AwaitReader makes Print wait until the reader of a pipe has read the lines. It does nothing for other outputs.
 //
-// A parent process may read only after this process has exited. So the waiting ends for good if the reader stalls for
-// `stallLimit`, or has not begun to read after five seconds.
-func (o *Output) AwaitReader(stallLimit time.Duration) {
+// A parent process may read only after this process has exited. So if the command can end by itself, the waiting
+// ends for good when nothing was read in the first five seconds.
+func (o *Output) AwaitReader(mayExit bool) {
 	if p, isPipe := pipeOf(o.out); isPipe {
-		o.handover = &handover{pipe: p, stallLimit: stallLimit, interval: progressInterval}
+		o.handover = &handover{pipe: p, mayExit: mayExit, interval: progressInterval}
 	}
 }
 
-func (h *handover) end() {
+func (h *handover) end(cause string) {
+	command.Notice("%s, so the lines in it count as consumed before they are read", cause)
 	h.isEnded.Store(true)
 	h.isPaused.Store(true)
 }
@@ -98,7 +100,7 @@ func (h *handover) awaitEmpty() error {
 		case isClosed:
 			return syscall.EPIPE
 		case unread > h.pending && time.Since(began) >= h.interval: // another process writes too, and may never let the pipe drain
-			h.end()
+			h.end("another process writes to the pipe")
 		default:
 			isClosed = h.pipe.awaitClose(min(max(time.Since(began)/4, shortestPipeWait), longestPipeWait))
 		}
@@ -125,11 +127,11 @@ func (h *handover) usedBytes(written int) int {
 
 // observeStall is called at intervals, with the time since the reader has last read.
 func (h *handover) observeStall(stalledFor time.Duration) {
-	limit := h.stallLimit
-	if limit != noStallLimit && !h.hasRead.Load() {
-		limit = startIntervals * h.interval
-	}
-	if stalledFor >= limit {
-		h.end()
+	switch {
+	case h.mayExit && !h.hasRead.Load() && stalledFor >= startIntervals*h.interval:
+		h.end("no program has begun to read the pipe")
+	case stalledFor >= noticeIntervals*h.interval && !h.toldOfStall:
+		h.toldOfStall = true
+		command.Notice("waiting for the next program to read its pipe or to close it")
 	}
 }

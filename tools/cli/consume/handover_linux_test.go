@@ -16,7 +16,7 @@ import (
 )
 
 // pipedPrinter returns a printer that awaits the reader of a pipe. It looks at a slow reader after `interval`.
-func pipedPrinter(t *testing.T, stallLimit, interval time.Duration) (*printer, *os.File) {
+func pipedPrinter(t *testing.T, mayExit bool, interval time.Duration) (*printer, *os.File) {
 	reader, writer, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)
@@ -26,7 +26,7 @@ func pipedPrinter(t *testing.T, stallLimit, interval time.Duration) (*printer, *
 		writer.Close()
 	})
 	p := new(flags).newPrinter(writer)
-	p.out.AwaitReader(stallLimit)
+	p.out.AwaitReader(mayExit)
 	p.out.handover.interval = interval
 	return p, reader
 }
@@ -52,7 +52,7 @@ func readLikeHead(reader io.Reader, lines int) {
 
 func TestOnlyTheLinesThatHeadShowsCountAsPrinted(t *testing.T) {
 	for _, c := range []struct{ lineBytes, lines int }{{10, 0}, {10, 5}, {10, singleLines - 1}, {20_000, 3}, {100_000, 4}} {
-		p, reader := pipedPrinter(t, noStallLimit, time.Hour)
+		p, reader := pipedPrinter(t, false, time.Hour)
 		go func() {
 			readLikeHead(reader, c.lines)
 			reader.Close()
@@ -65,7 +65,7 @@ func TestOnlyTheLinesThatHeadShowsCountAsPrinted(t *testing.T) {
 }
 
 func TestLinesThatHeadMayHaveDiscardedAreRepeated(t *testing.T) {
-	p, reader := pipedPrinter(t, noStallLimit, time.Hour)
+	p, reader := pipedPrinter(t, false, time.Hour)
 	go func() {
 		readLikeHead(reader, singleLines+1)
 		reader.Close()
@@ -77,7 +77,7 @@ func TestLinesThatHeadMayHaveDiscardedAreRepeated(t *testing.T) {
 }
 
 func TestRecordsThatAFilterLeavesOutAreNoSingleLines(t *testing.T) {
-	p, reader := pipedPrinter(t, noStallLimit, time.Hour)
+	p, reader := pipedPrinter(t, false, time.Hour)
 	p.selections = []selection{func(_ context.Context, r *record.Record) (bool, error) { return r.Offset%500 == 0, nil }}
 	go func() {
 		readLikeHead(reader, 5)
@@ -89,7 +89,7 @@ func TestRecordsThatAFilterLeavesOutAreNoSingleLines(t *testing.T) {
 }
 
 func TestASignalThatEndsTheReaderLeavesItsNextLineUnprinted(t *testing.T) {
-	p, reader := pipedPrinter(t, noStallLimit, time.Millisecond)
+	p, reader := pipedPrinter(t, false, time.Millisecond)
 	p.out.handover.singlesTime = time.Hour // it is known to be slow
 	ctx, signal := context.WithCancel(t.Context())
 	defer signal()
@@ -108,17 +108,13 @@ func TestASignalThatEndsTheReaderLeavesItsNextLineUnprinted(t *testing.T) {
 
 func TestAReaderThatWaitsForTheExitGetsAllLines(t *testing.T) {
 	for name, c := range map[string]struct {
-		stallLimit time.Duration
-		hasRead    bool
-		goesOn     bool
+		mayExit, goesOn bool
 	}{
-		"it never reads":         {time.Hour, false, true},
-		"it stalls":              {10 * time.Millisecond, true, true},
-		"the caller cannot wait": {noStallLimit, false, false},
+		"it never reads":         {true, true},
+		"the caller cannot wait": {false, false},
 	} {
-		p, reader := pipedPrinter(t, c.stallLimit, time.Millisecond)
+		p, reader := pipedPrinter(t, c.mayExit, time.Millisecond)
 		p.out.WhileWaiting = func(int) bool { return c.goesOn }
-		p.out.handover.hasRead.Store(c.hasRead)
 		for range 2 {
 			if printed, err := p.printConsumed(t.Context(), numberedRecords(20, 10)); printed != 20 || err != nil {
 				t.Errorf("%s: %d records count as printed: %v", name, printed, err)
@@ -131,7 +127,7 @@ func TestAReaderThatWaitsForTheExitGetsAllLines(t *testing.T) {
 }
 
 func TestAReaderThatIsSlowForEachReadGetsManyLinesAtOnce(t *testing.T) {
-	p, reader := pipedPrinter(t, noStallLimit, 10*time.Millisecond)
+	p, reader := pipedPrinter(t, false, 10*time.Millisecond)
 	reads := make(chan int)
 	go func() {
 		count, buffer := 0, make([]byte, 1<<16)
@@ -151,11 +147,26 @@ func TestAReaderThatIsSlowForEachReadGetsManyLinesAtOnce(t *testing.T) {
 }
 
 func TestAnotherWriterOfThePipeEndsTheWaiting(t *testing.T) {
-	p, _ := pipedPrinter(t, noStallLimit, time.Millisecond)
+	p, _ := pipedPrinter(t, false, time.Millisecond)
 	if _, err := io.WriteString(p.out.out, "another line\n"); err != nil {
 		t.Fatal(err)
 	}
 	if printed, err := p.printConsumed(t.Context(), numberedRecords(20, 10)); printed != 20 || err != nil {
+		t.Errorf("%d records count as printed: %v", printed, err)
+	}
+}
+
+func TestAReaderThatHasBegunIsAwaitedWithoutALimit(t *testing.T) {
+	p, reader := pipedPrinter(t, true, time.Millisecond)
+	p.out.handover.hasRead.Store(true)
+	looks := 0
+	p.out.WhileWaiting = func(int) bool {
+		if looks++; looks == 2*noticeIntervals {
+			reader.Close()
+		}
+		return true
+	}
+	if printed, err := p.printConsumed(t.Context(), numberedRecords(20, 10)); printed != 0 || !errors.Is(err, errClosedPipe) {
 		t.Errorf("%d records count as printed: %v", printed, err)
 	}
 }

@@ -55,11 +55,8 @@ func (f *flags) newPrinter(out io.Writer) *printer {
 // newGroupPrinter returns the printer for a group that does not get the printed records again.
 func (f *flags) newGroupPrinter(out io.Writer) *printer {
 	signal.Ignore(syscall.SIGPIPE) // the group must learn what was printed, and a member must leave it
-	p, stallLimit := f.newPrinter(out), f.timeout
-	if f.follow && f.count <= 0 {
-		stallLimit = noStallLimit
-	}
-	p.out.AwaitReader(stallLimit)
+	p := f.newPrinter(out)
+	p.out.AwaitReader(!f.follow || f.count > 0)
 	return p
 }
 

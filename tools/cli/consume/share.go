@@ -68,29 +68,30 @@ func (s *shareReader) largestFetch() int64 {
 
 // join reads as one member while `size` is the right size of a fetch. It returns errEnough if no record is available.
 func (s *shareReader) join(ctx context.Context, size int64) error {
-	var acks shareAcks
-	cl, err := s.Open(kgo.ShareGroup(s.share), kgo.ConsumeTopics(s.topics...), kgo.ShareMaxRecords(int32(size)), kgo.ShareMaxRecordsStrict(), OneFetchPerPoll(),
-		kgo.FetchMaxWait(100*time.Millisecond), kgo.ShareAckCallback(acks.onResults))
+	acks := ShareAcks{Status: kgo.AckAccept}
+	cl, err := s.Open(append(acks.Options(), kgo.ShareGroup(s.share), kgo.ConsumeTopics(s.topics...), kgo.ShareMaxRecords(int32(size)),
+		kgo.ShareMaxRecordsStrict(), OneFetchPerPoll(), kgo.FetchMaxWait(100*time.Millisecond))...)
 	if err != nil {
 		return err
 	}
-	acks.cl = cl
 	defer cl.Close() // releases the records that are not accepted
 	defer cli.WatchLeaders(ctx, cl, s.topics, nil)()
 	for largest := s.largestFetch(); (s.left < 0 || s.left >= size) && largest == s.largestFetch(); {
+		if h := s.print.out.handover; h != nil && s.printed == 0 && h.pipe.awaitClose(0) { // a fetched record would lose a delivery
+			return errClosedPipe
+		}
 		records, err := s.poll(ctx, cl)
 		printed := 0
 		if err == nil {
-			s.print.out.WhileWaiting = acks.keepLocks(records)
+			s.print.out.WhileWaiting = acks.KeepLocks(records)
 			printed, err = s.print.printConsumed(ctx, records)
 		}
 		s.left -= int64(printed)
 		s.printed += int64(printed)
-		accept(records[:printed])
-		if cl.MarkAcks(kgo.AckRelease); printed == 0 { // it marks the records that have no status yet
+		if printed == 0 {
 			return err
 		}
-		if err := acks.flush(); err != nil {
+		if err := acks.Finish(records[:printed]); err != nil {
 			return fmt.Errorf("printed records were not accepted, and will be delivered again: %w", err)
 		}
 		if err != nil {

@@ -10,20 +10,35 @@ import (
 
 const shareAckTimeout = 30 * time.Second
 
-// shareAcks sends the acknowledgements of a member, and reports those that a broker has rejected.
-type shareAcks struct {
+// ShareAcks sends the acknowledgements of a member, and reports those that a broker has rejected.
+type ShareAcks struct {
+	Status kgo.AckStatus // of the printed records
+
 	cl       *kgo.Client
 	rejected atomic.Pointer[error]
 }
 
-func (a *shareAcks) onResults(_ *kgo.Client, results kgo.ShareAckResults) {
-	if err := results.Error(); err != nil {
-		a.rejected.Store(&err)
-	}
+// Options returns what the member's client needs.
+func (a *ShareAcks) Options() []kgo.Opt {
+	return []kgo.Opt{kgo.WithHooks(a), kgo.ShareAckCallback(func(_ *kgo.Client, results kgo.ShareAckResults) {
+		if err := results.Error(); err != nil {
+			a.rejected.Store(&err)
+		}
+	})}
+}
+
+// OnNewClient implements kgo.HookNewClient.
+func (a *ShareAcks) OnNewClient(cl *kgo.Client) { a.cl = cl }
+
+// Finish acknowledges the printed records, and releases the others of the last poll.
+func (a *ShareAcks) Finish(printed []*kgo.Record) error {
+	a.mark(printed)
+	a.cl.MarkAcks(kgo.AckRelease) // the records that have no status yet
+	return a.flush()
 }
 
 // flush also works after a signal.
-func (a *shareAcks) flush() error {
+func (a *ShareAcks) flush() error {
 	ctx, cancel := context.WithTimeout(context.Background(), shareAckTimeout)
 	defer cancel()
 	err := a.cl.FlushAcks(ctx)
@@ -33,18 +48,18 @@ func (a *shareAcks) flush() error {
 	return err
 }
 
-func accept(records []*kgo.Record) {
+func (a *ShareAcks) mark(records []*kgo.Record) {
 	for _, r := range records {
-		r.Ack(kgo.AckAccept)
+		r.Ack(a.Status)
 	}
 }
 
-// keepLocks returns Output.WhileWaiting for the records of one poll. It accepts the printed records, and renews the locks of the
+// KeepLocks returns Output.WhileWaiting for the records of one poll. It acknowledges the printed records, and renews the locks of the
 // others when a third of their time has passed.
-func (a *shareAcks) keepLocks(records []*kgo.Record) func(printed int) bool {
+func (a *ShareAcks) KeepLocks(records []*kgo.Record) func(printed int) bool {
 	lockedAt := time.Now()
 	return func(printed int) bool {
-		accept(records[:printed])
+		a.mark(records[:printed])
 		if a.flush() != nil {
 			return false
 		}
