@@ -88,7 +88,7 @@ func (s *shareReader) join(ctx context.Context, size int64) error {
 		}
 		s.left -= int64(printed)
 		s.printed += int64(printed)
-		if printed == 0 {
+		if len(records) == 0 {
 			return err
 		}
 		if err := acks.Finish(records[:printed]); err != nil {
