@@ -1,6 +1,7 @@
 package consume
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -108,7 +109,7 @@ func (p *printer) print(ctx context.Context, next func() bool) (int, error) {
 		return p.format(lines, r), nil
 	})
 	if p.out.handover != nil && errors.Is(err, syscall.EPIPE) {
-		err = errClosedPipe
+		err = cmp.Or(ctx.Err(), errClosedPipe) // Ctrl+C ends the reader too
 	}
 	return printed, err
 }
