@@ -212,10 +212,11 @@ var experiments = map[string]experiment{
 		n, _ := w.files(".deleted")
 		return n
 	}},
-	"DeleteRetentionMs":  {compacting, func(c *partlog.Config) { c.DeleteRetentionMs = 10 }, (*trial).sizeWithTombstone},
-	"MinCompactionLagMs": {compacting, func(c *partlog.Config) { c.MinCompactionLagMs = 1 << 40 }, (*trial).cleaned},
-	"MinCleanableRatio":  {compacting, func(c *partlog.Config) { c.MinCleanableRatio = math.Inf(1) }, (*trial).cleaned},
-	"Compact":            {nil, func(c *partlog.Config) { c.Compact = true }, refused("", 0)},
+	"DeleteRetentionMs":     {compacting, func(c *partlog.Config) { c.DeleteRetentionMs = 10 }, (*trial).sizeWithTombstone},
+	"MinCompactionLagMs":    {compacting, func(c *partlog.Config) { c.MinCompactionLagMs = 1 << 40 }, (*trial).cleaned},
+	"IsCompactionSuspended": {compacting, func(c *partlog.Config) { c.IsCompactionSuspended = true }, (*trial).cleaned},
+	"MinCleanableRatio":     {compacting, func(c *partlog.Config) { c.MinCleanableRatio = math.Inf(1) }, (*trial).cleaned},
+	"Compact":               {nil, func(c *partlog.Config) { c.Compact = true }, refused("", 0)},
 	"Preallocate": {func(c *partlog.Config) { c.SegmentBytes = 1 << 20 }, func(c *partlog.Config) { c.Preallocate = true }, func(w *trial) any {
 		w.fill(1)
 		w.must(w.l.Roll())

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/term"
 
+	"github.com/gregorbroker/gregor/internal/neterr"
 	"github.com/gregorbroker/gregor/tools/admin/record"
 	"github.com/gregorbroker/gregor/tools/admin/schema"
 	"github.com/gregorbroker/gregor/tools/cli/command"
@@ -108,7 +109,7 @@ func (p *printer) print(ctx context.Context, next func() bool) (int, error) {
 		}
 		return p.format(lines, r), nil
 	})
-	if p.out.handover != nil && errors.Is(err, syscall.EPIPE) {
+	if p.out.handover != nil && neterr.Is(err, syscall.EPIPE) {
 		err = cmp.Or(ctx.Err(), errClosedPipe) // Ctrl+C ends the reader too
 	}
 	return printed, err
