@@ -44,3 +44,10 @@ func blameSilentBroker(err error, s *health.State) error {
 	}
 	return err
 }
+
+// needsController reports whether a failed read cannot succeed before a missing controller returns. That is not so if a healthy
+// broker's connection was closed: the monitor does that when another request on it waits for the controller.
+func needsController(err error, s *health.State) bool {
+	closed, isClosed := errors.AsType[closedError](err)
+	return s.NoController && (!isClosed || s.IsSilent(closed.broker))
+}

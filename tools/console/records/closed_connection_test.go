@@ -33,3 +33,12 @@ func TestAClosedConnectionNamesItsBroker(t *testing.T) {
 		t.Errorf("another error has become %v", got)
 	}
 }
+
+func TestWithoutAControllerOnlyAHealthyBrokersClosedConnectionIsRetried(t *testing.T) {
+	outage := &health.State{NoController: true, Silent: []health.Broker{{ID: 3}}}
+	for err, want := range map[error]bool{closedError{1}: false, closedError{3}: true, errNoLeader: true} {
+		if needsController(err, outage) != want || needsController(err, &health.State{}) {
+			t.Errorf("%v: want %v, and only without a controller", err, want)
+		}
+	}
+}

@@ -185,7 +185,7 @@ func (rd *reader) fail(c *cursor, since time.Time, err error) {
 		limit = rd.retry
 	}
 	isFinal := c.Fail(since, err, limit)
-	cannotRecover := !rd.waits && rd.monitor.State().NoController
+	cannotRecover := !rd.waits && needsController(err, rd.monitor.State())
 	if !c.done && (isFinal || cannotRecover) {
 		c.err = err
 	}
