@@ -104,6 +104,8 @@ public class RaftClusterInvocationContext implements TestTemplateInvocationConte
             s.perServer.putAll(config.perServerOverrideProperties());
             groupPrincipals = GroupPrincipals.replaceBuilder(s);
             String test = c.getRequiredTestMethod().getName();
+            // Kafka keeps no deleted topic. While gregor keeps one, committed() waits for the offsets that may return.
+            if (test.endsWith("ConsumerCommittedDeletedTopic")) s.properties.put("gregor.topic.undelete.ms", "0");
             s.metrics = !test.equals("testInternalConfigsDoNotReturnForDescribeConfigs"); // it fails if a key of gregor is set
             // The consumers of these tests have a rebalance timeout below their heartbeat interval. If a consumer misses the
             // first generation, the group rebalances forever, also with Apache Kafka. The tests' own delay of 10 ms is too short.
