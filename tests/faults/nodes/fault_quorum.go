@@ -1,16 +1,20 @@
 package nodes
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+
 	"github.com/gregorbroker/gregor/node/cluster"
 	"github.com/gregorbroker/gregor/node/config"
 	"github.com/gregorbroker/gregor/node/format"
 	"github.com/gregorbroker/gregor/node/recovery"
+	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
@@ -23,11 +27,23 @@ func lostQuorum(r *run, s step) error {
 	r.say("only controller %d keeps its metadata", survivor)
 	err := inOrder(on(r.cluster.Kill, lost...), on(r.cluster.LoseVoters, lost...), r.linger, on(r.cluster.Kill, survivor), r.linger,
 		func() error { return r.recoverQuorum(survivor) }, on(r.cluster.Launch, all...))
-	if err != nil || s.rnd.IntN(2) == 0 {
+	if err == nil && s.rnd.IntN(2) != 0 {
+		time.Sleep(time.Duration(logUniform(s.rnd, 1, 10_000)) * time.Millisecond)
+		err = errors.Join(r.crash(s.node), r.cluster.Launch([]int{s.node}))
+	}
+	if err != nil {
 		return err
 	}
-	time.Sleep(time.Duration(logUniform(s.rnd, 1, 10_000)) * time.Millisecond)
-	return errors.Join(r.crash(s.node), r.cluster.Launch([]int{s.node}))
+	return r.retry("retention to resume", r.resumeRetention)
+}
+
+// resumeRetention is the last step of the guide.
+func (r *run) resumeRetention(ctx context.Context) error {
+	answers, err := r.admin.AlterBrokerConfigs(ctx, []kadm.AlterConfig{{Op: kadm.DeleteConfig, Name: prop.GregorRetentionSuspended.Name()}})
+	if err != nil {
+		return err
+	}
+	return answers[0].Err
 }
 
 // recoverQuorum runs the recovery on a controller, with the copies of all brokers that are no controllers.
