@@ -65,7 +65,10 @@ func (c *Cleaner) search(now int64) {
 // examine rolls a log if that is due, and sets what it needs.
 func (c *Cleaner) examine(cand *candidate, now int64, search *Search) {
 	tp, log, cfg := cand.tp, cand.log, cand.log.Config()
-	if !cfg.Compact || cfg.IsCompactionSuspended || c.isBusy(tp, log) || cand.dir.Err() != nil || cand.dir.Stalled() {
+	if !cfg.Compact || cfg.IsCompactionSuspended {
+		return
+	}
+	if c.isBusy(tp, log) || cand.dir.Err() != nil || cand.dir.Stalled() {
 		return
 	}
 	stable, known := c.Stable(tp)

@@ -63,7 +63,8 @@ func runConsoleShareConsumer(ctx context.Context, c *call) error {
 	if most := c.number("max-messages", -1); most > 0 { // a record that is fetched and not printed loses one of its deliveries
 		size = min(size, most)
 	}
-	acks := consume.ShareAcks{Status: map[string]kgo.AckStatus{"": kgo.AckAccept, "reject": kgo.AckReject, "release": kgo.AckRelease}[c.only("reject", "release")]}
+	status := map[string]kgo.AckStatus{"": kgo.AckAccept, "reject": kgo.AckReject, "release": kgo.AckRelease}[c.only("reject", "release")]
+	acks := consume.ShareAcks{Status: status, Timeout: finishTimeout}
 	cl, err := c.open(append(acks.Options(), kgo.ClientID(cmp.Or(p["client.id"], "console-share-consumer")),
 		kgo.ShareGroup(cmp.Or(c.value("group"), p["group.id"], "console-share-consumer")), kgo.ConsumeTopics(c.value("topic")),
 		kgo.ShareMaxRecords(int32(size)), kgo.ShareMaxRecordsStrict(), consume.OneFetchPerPoll(), kgo.FetchMaxWait(500*time.Millisecond))...)

@@ -178,8 +178,12 @@ func (o *Output) writePieces(ctx context.Context, written *atomic.Int64) error {
 			return ctx.Err()
 		}
 		isSingle, pieceStart := o.handover.takeSingle(), start
-		for next++; next < len(o.ends) && (o.ends[next-1] == start || !isSingle && o.ends[next]-start <= o.pieceBytes); {
-			next++
+		for next++; next < len(o.ends); next++ {
+			isEmpty := o.ends[next-1] == start // its records were left out
+			hasRoom := !isSingle && o.ends[next]-start <= o.pieceBytes
+			if !isEmpty && !hasRoom {
+				break
+			}
 		}
 		for end := o.ends[next-1]; start < end; {
 			n, err := o.out.Write(o.buffer[start : start+min(end-start, max(o.pieceBytes, longPieceBytes))])

@@ -21,6 +21,7 @@ const (
 	smallShareRecords, maxShareRecords = 24, 500 // in one fetch
 	// shareCheckInterval is the time without records after which a member asks whether any are available.
 	shareCheckInterval = 500 * time.Millisecond
+	shareAckTimeout    = 30 * time.Second
 	// busyTimeout is the time for which a member waits for records that other members may have.
 	busyTimeout = 5 * time.Second
 )
@@ -68,7 +69,7 @@ func (s *shareReader) largestFetch() int64 {
 
 // join reads as one member while `size` is the right size of a fetch. It returns errEnough if no record is available.
 func (s *shareReader) join(ctx context.Context, size int64) error {
-	acks := ShareAcks{Status: kgo.AckAccept}
+	acks := ShareAcks{Status: kgo.AckAccept, Timeout: shareAckTimeout}
 	cl, err := s.Open(append(acks.Options(), kgo.ShareGroup(s.share), kgo.ConsumeTopics(s.topics...), kgo.ShareMaxRecords(int32(size)),
 		kgo.ShareMaxRecordsStrict(), OneFetchPerPoll(), kgo.FetchMaxWait(100*time.Millisecond))...)
 	if err != nil {

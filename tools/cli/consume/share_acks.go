@@ -8,11 +8,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-const shareAckTimeout = 30 * time.Second
-
 // ShareAcks sends the acknowledgements of a member, and reports those that a broker has rejected.
 type ShareAcks struct {
-	Status kgo.AckStatus // of the printed records
+	Status  kgo.AckStatus // of the printed records
+	Timeout time.Duration // for each wait for the brokers
 
 	cl       *kgo.Client
 	rejected atomic.Pointer[error]
@@ -39,7 +38,7 @@ func (a *ShareAcks) Finish(printed []*kgo.Record) error {
 
 // flush also works after a signal.
 func (a *ShareAcks) flush() error {
-	ctx, cancel := context.WithTimeout(context.Background(), shareAckTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), a.Timeout)
 	defer cancel()
 	err := a.cl.FlushAcks(ctx)
 	if rejected := a.rejected.Load(); rejected != nil {
