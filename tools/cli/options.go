@@ -37,6 +37,8 @@ type Options struct {
 	Controllers bool
 	// SkipQuorumCheck keeps Open from looking for the active controller, for a caller that has a time limit of its own.
 	SkipQuorumCheck bool
+	// ClientID is for a command that must tell itself from the other commands; "" = theirs.
+	ClientID string
 
 	cmd     *cobra.Command
 	cluster *dial.Cluster // set when a bootstrap address has answered
@@ -76,6 +78,9 @@ func (o *Options) JSON() bool { return o.Output == "json" }
 // password is an error at once, with its fix. It also looks for the active controller: without one, the client fails
 // where it would wait for it. A signal ends these waits.
 func (o *Options) Open(more ...kgo.Opt) (*kgo.Client, error) {
+	if o.ClientID != "" {
+		more = append([]kgo.Opt{kgo.ClientID(o.ClientID)}, more...)
+	}
 	if c, ok := o.given(); ok {
 		o.Brokers = c.Brokers
 		return c.Open(more...)

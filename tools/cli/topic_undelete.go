@@ -50,6 +50,7 @@ also needs DELETE, and an open transaction needs READ on __transaction_state.`,
 			if len(args) != 1 || args[0] == "" {
 				return human.Usage("name one topic: gregor topic undelete TOPIC ('gregor topic list --deleted' shows them)")
 			}
+			o.ClientID = "gregor-undelete" // its connection must not count as that of a gregor consume
 			return Show(cmd, o, func(ctx context.Context, cl *kgo.Client) ([]*topic.Undeletion, error) {
 				if !ignoreReaders {
 					choice.CheckReplaced = func(name string) error {

@@ -19,9 +19,8 @@ import (
 // connectedReaders returns the clients that have read a topic at any time, and still have a connection. A consumer that
 // is busy or paused sends no fetch. The error names the brokers that have not answered.
 func connectedReaders(ctx context.Context, cl *kgo.Client, a *Activity) (names []string, _ error) {
-	ownID, _ := cl.OptValue(kgo.ClientID).(string) // an earlier gregor consume has it too
 	readers := slices.DeleteFunc(slices.Clone(a.Clients), func(c Client) bool {
-		return c.LastRead == nil || c.ClientID == ownID || extensions.ReadsAnyTopic(c.ClientID)
+		return c.LastRead == nil || extensions.ReadsAnyTopic(c.ClientID)
 	})
 	if len(readers) == 0 {
 		return nil, nil
