@@ -179,7 +179,7 @@ func TestQueueIsCreatedResetAndDeleted(t *testing.T) {
 	q.run(create+" -o json", 0, `^\{"group":"g","result":"unchanged","settings":\{.*\},"started":\[\]\}\n$`)
 	q.run("share create g mails --order none --dead-letter-topic dlq.plain", 0, `(?s)^g: changed\n.*order +none\n.*limit +3\n`)
 	q.run("config show topic dlq.plain", 0, "errors.deadletterqueue.group.enable +true")
-	q.run("consume mails --share g", 0, `^(a\nb\nc|c\na\nb)\n$`)
+	q.run("consume mails --share g", 0, `^(a\nb\nc|a\nc\nb|c\na\nb)\n$`) // only each partition has an order
 
 	q.run("topic add-partitions mails --to 3", 0, "")
 	q.produce(q.client(), "mails", 2, "d")
