@@ -64,7 +64,7 @@ func (p *plan) printPlan(out io.Writer) {
 	list("These topics get unclean.leader.election.enable=false; undo that when they have leaders", p.unclean)
 	list("These topics adopt replicas; new topics keep all records until you set their retention", p.adopted)
 	list("These deleted topics can be undeleted, and their time for that begins again", p.deleted)
-	p.printSuspension(out, "  ")
+	printSuspension(out, "  ")
 	fmt.Fprintf(out, "\nWhat may be lost:\n  Changes after %s to topics, assignments, settings, users, ACLs and quotas.\n", p.source.lastWritten())
 	fmt.Fprintln(out, "  Settings and permissions of that time apply again. Replicas that this metadata does not have become stray directories.")
 	fmt.Fprintln(out, "  Topics that were deleted later exist again, with the records that the brokers have kept for their undeletion.")
@@ -99,7 +99,7 @@ func (p *plan) brokers() (all, foreign []string) {
 func (p *plan) printResult(out io.Writer, kept string) {
 	fmt.Fprintf(out, "\nNode %d is the only voter now. Start it, then the other nodes, and add the other controllers as voters.\n", p.Config.ID)
 	fmt.Fprintln(out, "Do not recover another controller: each would lead a quorum of its own.")
-	p.printSuspension(out, "")
+	printSuspension(out, "")
 	if kept != "" {
 		fmt.Fprintf(out, "Its former metadata log is kept in %s: delete it when the cluster works.\n", kept)
 	}

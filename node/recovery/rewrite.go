@@ -36,7 +36,7 @@ func (p *plan) rewrite() (err error) {
 		}
 		return true
 	})
-	return p.apply(slices.Concat(changes, p.renewDeletedTopics(), p.suspendRetention()))
+	return p.apply(slices.Concat(changes, p.renewDeletedTopics(), suspendRetention()))
 }
 
 // renewDeletedTopics lets the deleted topics wait for their whole time again. Nobody could undelete them without a quorum, and

@@ -56,7 +56,7 @@ var ownKeys = []row{
 	{"gregor.fsync.enable", Boolean, "true", nil, High, ClusterWide, acts | internal,
 		"Default of the topic setting of this name, also for the internal topics. If false, a power cut can lose acknowledged records."},
 	{"gregor.retention.suspended", Boolean, "false", nil, Medium, ClusterWide, acts | internal,
-		"If true, neither retention nor compaction deletes a record, except in the coordinators' topics. gregor quorum recover sets it if the metadata may be outdated."},
+		"If true, neither retention nor compaction deletes a record, except in the coordinators' topics. gregor quorum recover sets it, because the metadata may be outdated."},
 	{"gregor.topic.undelete.ms", Long, "3600000", atLeast(0), Medium, ClusterWide, acts | internal,
 		"Time, in ms, for which gregor topic undelete can bring a deleted topic back, unless a disk needs the space; 0 keeps no data. The controller reads it at the deletion."},
 	{"gregor.topic.rules.name.pattern", String, null, namePattern{}, Medium, ClusterWide, acts | internal,

@@ -74,6 +74,7 @@ func TestReplacedReplicasAreComparedAfterARecovery(t *testing.T) {
 			expectOutput(c.Rig, 2, "doctor", `have the replicas: 1\. \[no-leader`)
 			expectOutput(c.Rig, 2, "unregister 1", `it has 4 replicas\. 4 partitions have no leader[^']*--force[^']*$`)
 			expectOutput(c.Rig, 2, "unregister 1 --force --execute", "<nil>")
+			c.resumeRetention(2)
 			c.Await(func() error { return matchOutput(c.Rig, 2, "doctor", `^[^\n]*not registered.*cluster drain ID`) })
 		})
 	})

@@ -119,6 +119,15 @@ func (c *lostQuorum) recoverOn(node int, from []savedDisk, adopt ...savedDisk) s
 	return out.String()
 }
 
+// resumeRetention is the last step of a recovery.
+func (c *lostQuorum) resumeRetention(broker int) {
+	c.T.Helper()
+	c.Await(func() error {
+		_, err := c.CommandAt(broker, cli.ConfigCommand(), "unset", "broker", "gregor.retention.suspended", "--execute")
+		return err
+	})
+}
+
 // replaceDisks gives nodes empty disks with new directory ids.
 func (c *lostQuorum) replaceDisks(nodes ...int) {
 	for _, id := range nodes {
@@ -337,10 +346,7 @@ func TestRecoveryOfTwoControllersIsRefusedOrReported(t *testing.T) {
 		c.dropMetadata(3, 4)
 		c.Must(errors.Join(c.Override(3, "controller.quorum.auto.join.enable", "true"), c.Override(4, "controller.quorum.auto.join.enable", "true")))
 		c.launch(3, 4)
-		c.Await(func() error {
-			_, err := c.CommandAt(1, cli.ConfigCommand(), "unset", "broker", "gregor.retention.suspended", "--execute")
-			return err
-		})
+		c.resumeRetention(1)
 		c.Await(func() error { return matchOutput(c.Rig, 1, "doctor", "Nothing is wrong") })
 		c.verify()
 	})

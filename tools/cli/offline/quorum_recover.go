@@ -37,8 +37,8 @@ interrupted, run it again.
 Without --execute it changes nothing, and also works on brokers and running nodes.
 Run it so on every node first, to find the newest copy.
 
-If the metadata may be outdated, it suspends retention and compaction, and prints the
-command that resumes them.
+Because the metadata may be outdated, it suspends retention and compaction, and prints
+the command that resumes them.
 
 Before you use --adopt, stop the brokers that have stray directories, and rename each such
 directory to TOPIC-PARTITION. If a topic was deleted and created again, delete the old
