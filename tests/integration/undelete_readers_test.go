@@ -4,6 +4,7 @@ package integration
 
 import (
 	"context"
+	"strings"
 	"testing"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tools/cli"
 )
 
 // keepPolling starts a consumer, and returns the function that stops it.
@@ -78,6 +80,22 @@ func TestUndeleteReplacesNoTopicThatConsumersRead(t *testing.T) {
 
 		defer c.keepPolling(kgo.ConsumerGroup("g"))()
 		c.run("undelete t --as other-name --execute", "undeleted")
+	})
+}
+
+// With the client id of the other commands, undelete would take its own connection for that of an earlier gregor consume.
+func TestUndeleteHasItsOwnClientID(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		c := startUndelete(t, rig.Options{})
+		c.CreateTopic("t", nil, []int32{1})
+		c.run("delete t", "")
+		c.run("undelete t", "")
+		for flag, want := range map[string]bool{"--internal=true": true, "--internal=false": false} {
+			said, err := c.CommandAt(1, cli.TopCommand(), flag)
+			if err != nil || strings.Contains(said, "gregor-undelete") != want {
+				t.Errorf("top %s: %v\n%s", flag, err, said)
+			}
+		}
 	})
 }
 

@@ -2,17 +2,13 @@ package activity
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregorbroker/gregor/internal/parallel"
 	"github.com/gregorbroker/gregor/protocol/conn/usage"
 	"github.com/gregorbroker/gregor/protocol/extensions"
-	"github.com/gregorbroker/gregor/tools/admin"
 	"github.com/gregorbroker/gregor/tools/admin/top"
 )
 
@@ -25,19 +21,7 @@ func connectedReaders(ctx context.Context, cl *kgo.Client, a *Activity) (names [
 	if len(readers) == 0 {
 		return nil, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	cluster, err := admin.Brokers(ctx, cl)
-	if err != nil {
-		return nil, err
-	}
-	answers, errs := make([][]extensions.UsagePeriod, len(cluster.Brokers)), make([]error, len(cluster.Brokers))
-	parallel.For(len(answers), len(answers), func(i int) {
-		id := cluster.Brokers[i].NodeID
-		if answers[i], errs[i] = top.Ask(ctx, cl.Broker(int(id)), extensions.UsageRequest{Periods: 1, WithoutNodes: true}); errs[i] != nil {
-			errs[i] = fmt.Errorf("broker %d: %w", id, errs[i])
-		}
-	})
+	answers, err := top.AskAll(ctx, cl, extensions.UsageRequest{Periods: 1, WithoutNodes: true})
 	var rows []extensions.UsageRow
 	for _, period := range slices.Concat(answers...) {
 		rows = append(rows, period.Rows...)
@@ -47,7 +31,7 @@ func connectedReaders(ctx context.Context, cl *kgo.Client, a *Activity) (names [
 			names = append(names, c.Name())
 		}
 	}
-	return names, errors.Join(errs...)
+	return names, err
 }
 
 // isConnectedIn also accepts a row that sums similar client ids, but not one that sums all.

@@ -8,7 +8,7 @@ import (
 )
 
 // toolClientIDs identify the commands and the console. Backups and mirrors are workloads, so they are always listed.
-var toolClientIDs = []string{"gregor-cli", "gregor-console", "gregor-doctor", "gregor-try"}
+var toolClientIDs = []string{"gregor-cli", "gregor-console", "gregor-doctor", "gregor-try", "gregor-undelete"}
 
 // A tool that reaches one of these rates is listed, because an export or a script in a loop can be the noisy neighbour.
 const (

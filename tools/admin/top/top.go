@@ -81,15 +81,29 @@ func askVisible(ctx context.Context, broker kmsg.Requestor, wanted extensions.Us
 type askFunc = func(context.Context, kmsg.Requestor, extensions.UsageRequest) ([]extensions.UsagePeriod, error)
 
 func read(ctx context.Context, cl *kgo.Client, q Query, ask askFunc) ([]Row, error) {
+	answers, err := askBrokers(ctx, cl, q.Broker, extensions.UsageRequest{Periods: 2, Topics: q.HasTopics(), WithoutNodes: q.hidesNodes()}, ask)
+	if answers == nil {
+		return nil, err
+	}
+	return q.sum(answers, q.quietTools(answers)), err
+}
+
+// AskAll is Ask for each broker. If brokers are missing, it returns the periods of the others, and an admin.Partial error.
+func AskAll(ctx context.Context, cl *kgo.Client, wanted extensions.UsageRequest) ([][]extensions.UsagePeriod, error) {
+	return askBrokers(ctx, cl, nil, wanted, Ask)
+}
+
+// askBrokers asks all brokers if `only` is nil.
+func askBrokers(ctx context.Context, cl *kgo.Client, only *int32, wanted extensions.UsageRequest, ask askFunc) ([][]extensions.UsagePeriod, error) {
 	cluster, err := describeCluster(ctx, cl)
 	if err != nil {
 		return nil, err
 	}
 	brokers := cluster.Brokers
-	if q.Broker != nil {
-		brokers = slices.DeleteFunc(brokers, func(b kmsg.DescribeClusterResponseBroker) bool { return b.NodeID != *q.Broker })
+	if only != nil {
+		brokers = slices.DeleteFunc(brokers, func(b kmsg.DescribeClusterResponseBroker) bool { return b.NodeID != *only })
 		if len(brokers) == 0 {
-			return nil, fmt.Errorf("there is no broker %d; 'gregor cluster brokers' lists the brokers", *q.Broker)
+			return nil, fmt.Errorf("there is no broker %d; 'gregor cluster brokers' lists the brokers", *only)
 		}
 	}
 	limited, cancel := context.WithTimeout(ctx, brokerTimeout)
@@ -100,7 +114,6 @@ func read(ctx context.Context, cl *kgo.Client, q Query, ask askFunc) ([]Row, err
 			errs[i] = errors.New("it is fenced")
 			return
 		}
-		wanted := extensions.UsageRequest{Periods: 2, Topics: q.HasTopics(), WithoutNodes: q.hidesNodes()}
 		answers[i], errs[i] = ask(limited, cl.Broker(int(brokers[i].NodeID)), wanted)
 	})
 	if denied := error(kerr.ClusterAuthorizationFailed); slices.Contains(errs, denied) && !slices.Contains(errs, nil) {
@@ -114,7 +127,7 @@ func read(ctx context.Context, cl *kgo.Client, q Query, ask askFunc) ([]Row, err
 			errs[i] = fmt.Errorf("the clients of broker %d are missing: %w", brokers[i].NodeID, err)
 		}
 	}
-	return q.sum(answers, q.quietTools(answers)), admin.Partial(errors.Join(errs...))
+	return answers, admin.Partial(errors.Join(errs...))
 }
 
 // describeCluster also lets the client learn the brokers' addresses. Otherwise all later requests would wait for one
