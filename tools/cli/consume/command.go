@@ -64,7 +64,8 @@ counts records before the filter, and --count after it. A group commits the othe
 With --group it begins at the offsets of a consumer group, and commits what it has printed,
 unless --dry-run is given.
 With --group and --follow it joins the group, and shares the partitions with its members.
-Without --follow the group must have no members.
+Without --follow the group must have no members, and two runs for the same partitions must not overlap.
+If another program commits for its partitions meanwhile, it keeps those offsets and exits with 1.
 With --share it reads as a member of a share group, and accepts each record after it has printed it.
 It ends when no record is available. With --count it locks no more records than it prints.
 

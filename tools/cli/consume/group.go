@@ -25,7 +25,7 @@ type groupOffsets struct {
 	timeout       time.Duration
 	committedOnly bool // the log may go on after its listed end, in an open transaction
 	dryRun        bool // nothing is committed
-	found         kadm.OffsetResponses
+	found         kadm.OffsetResponses // at the start, with the reader's own commits
 	printed       kadm.Offsets // not committed yet
 	committedAt   time.Time
 }
@@ -140,7 +140,32 @@ func (g *groupOffsets) commit(ctx context.Context, cl *kgo.Client) error {
 	defer cancel()
 	printed := g.printed
 	g.printed, g.committedAt = nil, time.Now()
-	return notCommitted(g.name, kadm.NewClient(cl).CommitAllOffsets(ctx, g.name, printed))
+	adm := kadm.NewClient(cl)
+	now := groupOffsets{name: g.name}
+	if err := now.fetch(ctx, adm); err != nil {
+		return notCommitted(g.name, err)
+	}
+	if err := g.checkUnchanged(&now, printed); err != nil {
+		return err
+	}
+	if err := adm.CommitAllOffsets(ctx, g.name, printed); err != nil {
+		return notCommitted(g.name, err)
+	}
+	printed.Each(func(o kadm.Offset) { g.found.Add(kadm.OffsetResponse{Offset: o}) })
+	return nil
+}
+
+// checkUnchanged keeps the reader from undoing a reset, or the progress of another reader. The coordinator accepts each
+// commit for a group without members. An offset that has expired since is no change.
+func (g *groupOffsets) checkUnchanged(now *groupOffsets, printed kadm.Offsets) error {
+	for _, o := range printed.Sorted() {
+		p := partition{o.Topic, o.Partition}
+		if offset := now.committed(p); offset >= 0 && offset != g.committed(p) {
+			return fmt.Errorf("group %s: another program has committed offset %d for %v, so the last printed records were not committed, "+
+				"and may be printed twice: run one reader at a time, or add --follow to share the partitions", g.name, offset, p)
+		}
+	}
+	return nil
 }
 
 func notCommitted(group string, err error) error {

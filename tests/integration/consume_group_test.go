@@ -1,0 +1,67 @@
+//go:build synctests
+
+package integration
+
+import (
+	"bytes"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregorbroker/gregor/protocol/conn"
+	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tools/admin/dial"
+	"github.com/gregorbroker/gregor/tools/cli"
+	"github.com/gregorbroker/gregor/tools/cli/consume"
+)
+
+// slowLines takes so long for each line that consume commits after each fetch.
+type slowLines struct {
+	count    int
+	atSecond func()
+}
+
+func (s *slowLines) Write(data []byte) (int, error) {
+	for range bytes.Count(data, []byte("\n")) {
+		if s.count++; s.count == 2 {
+			s.atSecond()
+		}
+		time.Sleep(6 * time.Second)
+	}
+	return len(data), nil
+}
+
+func TestConsumeKeepsTheCommitOfAnotherProgram(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		c := startUndelete(t, rig.Options{})
+		c.CreateTopic("t", nil, []int32{1})
+		c.CreateTopic("other", nil, []int32{1})
+		producer := c.NewClient(kgo.ProducerBatchCompression(kgo.NoCompression()))
+		for range 4 { // each needs its own fetch
+			c.Must(producer.ProduceSync(c.Ctx, &kgo.Record{Topic: "t", Value: bytes.Repeat([]byte("x"), 900_000)}).FirstErr())
+		}
+		for _, each := range []struct {
+			group, topic  string
+			offset        int64
+			lines         int
+			wantCommitted string
+		}{
+			{"unrelated", "other", 0, 4, "other=0m t=4"},
+			{"reset", "t", 0, 2, "t=0m"},
+			{"overtaken", "t", 4, 2, "t=4m"},
+		} {
+			out := &slowLines{atSecond: func() { c.commit(each.group, each.topic, each.offset) }}
+			cmd := consume.Command()
+			cmd.SilenceErrors, cmd.SilenceUsage = true, true
+			cmd.SetArgs([]string{"t", "--group", each.group})
+			cmd.SetOut(out)
+			err := cmd.ExecuteContext(cli.WithConnection(c.Ctx, dial.Connection{Brokers: []string{c.Addr(1)}, Dialer: &conn.Dialer{Timeout: time.Minute, Connect: c.Dial}}))
+			if isRefused := err != nil && strings.Contains(err.Error(), "another program has committed"); isRefused != (each.topic == "t") || out.count != each.lines {
+				t.Errorf("%s: %d lines, and %v", each.group, out.count, err)
+			}
+			c.wantCommitted(each.group, each.wantCommitted)
+		}
+	})
+}
