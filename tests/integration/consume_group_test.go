@@ -4,10 +4,12 @@ package integration
 
 import (
 	"bytes"
+	"io"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor/protocol/conn"
@@ -33,6 +35,35 @@ func (s *slowLines) Write(data []byte) (int, error) {
 	return len(data), nil
 }
 
+func (c undeleteCluster) consumeInto(out io.Writer, args ...string) error {
+	cmd := consume.Command()
+	cmd.SilenceErrors, cmd.SilenceUsage = true, true
+	cmd.SetArgs(args)
+	cmd.SetOut(out)
+	return cmd.ExecuteContext(cli.WithConnection(c.Ctx, dial.Connection{Brokers: []string{c.Addr(1)}, Dialer: &conn.Dialer{Timeout: time.Minute, Connect: c.Dial}}))
+}
+
+func TestConsumeTakesTheStartOfANewPartitionForNoCommit(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		c := startUndelete(t, rig.Options{})
+		c.CreateTopic("t", nil, []int32{1})
+		c.write("t", "a")
+		c.Must(c.consumeInto(io.Discard, "t", "--group", "g", "--follow", "-n", "1"))
+		c.run("add-partitions t --to 2 --execute", "")
+		producer := c.NewClient()
+		for range 3 {
+			c.Must(producer.ProduceSync(c.Ctx, &kgo.Record{Topic: "t", Partition: 1}).FirstErr())
+		}
+		c.wantCommitted("g", "t=1g t=0")
+		c.Must(c.consumeInto(&slowLines{atSecond: func() {
+			_, err := c.Admin.DeleteRecords(c.Ctx, kadm.Offsets{"t": {1: {Topic: "t", Partition: 1, At: 2}}})
+			c.Must(err)
+			c.wantCommitted("g", "t=1g t=2")
+		}}, "t", "--group", "g", "--partition", "1"))
+		c.wantCommitted("g", "t=1g t=3")
+	})
+}
+
 func TestConsumeKeepsTheCommitOfAnotherProgram(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
 		c := startUndelete(t, rig.Options{})
@@ -53,15 +84,20 @@ func TestConsumeKeepsTheCommitOfAnotherProgram(t *testing.T) {
 			{"overtaken", "t", 4, 2, "t=4m"},
 		} {
 			out := &slowLines{atSecond: func() { c.commit(each.group, each.topic, each.offset) }}
-			cmd := consume.Command()
-			cmd.SilenceErrors, cmd.SilenceUsage = true, true
-			cmd.SetArgs([]string{"t", "--group", each.group})
-			cmd.SetOut(out)
-			err := cmd.ExecuteContext(cli.WithConnection(c.Ctx, dial.Connection{Brokers: []string{c.Addr(1)}, Dialer: &conn.Dialer{Timeout: time.Minute, Connect: c.Dial}}))
+			err := c.consumeInto(out, "t", "--group", each.group)
 			if isRefused := err != nil && strings.Contains(err.Error(), "another program has committed"); isRefused != (each.topic == "t") || out.count != each.lines {
 				t.Errorf("%s: %d lines, and %v", each.group, out.count, err)
 			}
 			c.wantCommitted(each.group, each.wantCommitted)
 		}
+
+		err := c.consumeInto(&slowLines{atSecond: func() {
+			_, err := c.Admin.DeleteGroup(c.Ctx, "deleted")
+			c.Must(err)
+		}}, "t", "--group", "deleted")
+		if err == nil || !strings.Contains(err.Error(), "its offsets were deleted") {
+			t.Errorf("a deleted group: %v", err)
+		}
+		c.wantCommitted("deleted", "")
 	})
 }

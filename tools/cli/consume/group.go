@@ -23,10 +23,11 @@ const commitInterval = 5 * time.Second
 type groupOffsets struct {
 	name          string
 	timeout       time.Duration
-	committedOnly bool // the log may go on after its listed end, in an open transaction
-	dryRun        bool // nothing is committed
+	committedOnly bool                 // the log may go on after its listed end, in an open transaction
+	dryRun        bool                 // nothing is committed
 	found         kadm.OffsetResponses // at the start, with the reader's own commits
-	printed       kadm.Offsets // not committed yet
+	printed       kadm.Offsets         // not committed yet
+	hasCommitted  bool
 	committedAt   time.Time
 }
 
@@ -151,18 +152,23 @@ func (g *groupOffsets) commit(ctx context.Context, cl *kgo.Client) error {
 	if err := adm.CommitAllOffsets(ctx, g.name, printed); err != nil {
 		return notCommitted(g.name, err)
 	}
+	g.hasCommitted = true
 	printed.Each(func(o kadm.Offset) { g.found.Add(kadm.OffsetResponse{Offset: o}) })
 	return nil
 }
 
 // checkUnchanged keeps the reader from undoing a reset, or the progress of another reader. The coordinator accepts each
-// commit for a group without members. An offset that has expired since is no change.
+// commit for a group without members. An offset of an earlier run may have expired since.
 func (g *groupOffsets) checkUnchanged(now *groupOffsets, printed kadm.Offsets) error {
+	if g.hasCommitted && len(now.found) == 0 { // a commit would bring back only some partitions
+		return fmt.Errorf("group %s: its offsets were deleted during the read, so the last printed records were not committed: the next run begins at --from", g.name)
+	}
 	for _, o := range printed.Sorted() {
 		p := partition{o.Topic, o.Partition}
-		if offset := now.committed(p); offset >= 0 && offset != g.committed(p) {
+		mayBeLogStart := g.epoch(p) < 0 && now.epoch(p) < 0 // a coordinator gives the moving start of a new partition no epoch
+		if offset := now.committed(p); offset >= 0 && offset != g.committed(p) && !mayBeLogStart {
 			return fmt.Errorf("group %s: another program has committed offset %d for %v, so the last printed records were not committed, "+
-				"and may be printed twice: run one reader at a time, or add --follow to share the partitions", g.name, offset, p)
+				"and may be printed twice: let only one run, reset or mirror change the group at a time, or share it with --follow", g.name, offset, p)
 		}
 	}
 	return nil
