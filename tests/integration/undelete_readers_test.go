@@ -44,7 +44,9 @@ func TestUndeleteReplacesNoTopicThatConsumersRead(t *testing.T) {
 
 		stop := c.keepPolling(kgo.ConsumerGroup("g"))
 		c.refused("undelete t --replace", `read by the members of g,`)
-		c.refused("undelete t --replace --execute", `read by the members of g,`)
+		if said := topicCommand(c.Rig, "undelete t --replace --execute", false, `read by the members of g,`); strings.Contains(said, "With --execute") {
+			t.Errorf("the refusal advises a flag that was given:\n%s", said)
+		}
 		stop()
 
 		stop = c.keepPolling(kgo.ClientID("assigns"))

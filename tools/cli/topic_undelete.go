@@ -67,7 +67,7 @@ also needs DELETE, and an open transaction needs READ on __transaction_state.`,
 					return nil, err
 				}
 				return []*topic.Undeletion{u}, err
-			}, printUndeletion)
+			}, func(t io.Writer, list []*topic.Undeletion) { printUndeletion(t, list[0], command.DryRun(cmd)) })
 		},
 	}
 	cmd.Flags().StringVar(&choice.ID, "id", "", "`id` of the topic, if several deleted topics had the name")
@@ -80,8 +80,7 @@ also needs DELETE, and an open transaction needs READ on __transaction_state.`,
 	return cmd
 }
 
-func printUndeletion(t io.Writer, list []*topic.Undeletion) {
-	u := list[0]
+func printUndeletion(t io.Writer, u *topic.Undeletion, isPreview bool) {
 	if len(u.Logs) > 0 {
 		printDeletedTopics(t, []topic.Deleted{u.Deleted})
 		fmt.Fprintln(t, "\nPARTITION\tFROM BROKERS\tSTART\tEND\tON DISK")
@@ -110,9 +109,10 @@ func printUndeletion(t io.Writer, list []*topic.Undeletion) {
 		}
 		fmt.Fprintln(t)
 	}
-	if u.Result == topic.ResultUndeleted {
+	switch {
+	case u.Result == topic.ResultUndeleted:
 		fmt.Fprintf(t, "%s: %s\n", human.Text(u.As), topic.ResultUndeleted)
-	} else {
+	case isPreview:
 		fmt.Fprintf(t, "The topic is still deleted. With --execute it is recovered as %s.\n", human.Text(u.As))
 	}
 }

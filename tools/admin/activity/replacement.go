@@ -20,7 +20,7 @@ import (
 //
 // What cannot be asked is a notice too, because a broker that is down must not prevent an undeletion.
 func CheckReplacement(ctx context.Context, cl *kgo.Client, name string, executes bool, notice func(string)) error {
-	const fix = "which would continue at their present offsets in the other log, and skip or repeat records: stop them first, or add --ignore-readers"
+	const fix = "and a reader would continue at its present offset in the other log, and skip or repeat records: stop each reader first, or add --ignore-readers"
 	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	groups, err := Groups(limited, cl, []topic.Topic{{Topic: name}})
