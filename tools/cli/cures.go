@@ -48,13 +48,13 @@ func withListHints(text string) string {
 	return unknownQueue.ReplaceAllString(text, "$0 ('gregor share list' shows the share groups)")
 }
 
-// These match kgo's and Go's errors at the end of a line.
+// These match kgo's and Go's errors at the end of a line, or before the addresses that Options.Error adds.
 var (
 	unknownBroker  = lazyregexp.New(`(?m)(^|: )unknown broker$`)
-	timedOut       = lazyregexp.New(`(?m)(?:read|write) tcp \S+->(\S+): i/o timeout$`)
+	timedOut       = lazyregexp.New(`(?m)(?:read|write) tcp \S+->(\S+): i/o timeout( \(cluster at \S+\))?$`)
 	connectionDied = lazyregexp.New(`the broker connection has died and the request will be retried on a new connection`)
 	canceled       = lazyregexp.New(`(?m)(^|: )context canceled$`)
-	noAnswer       = lazyregexp.New(`(?m)(^|: )context (canceled|deadline exceeded)$`)
+	noAnswer       = lazyregexp.New(`(?m)(^|: )context (?:canceled|deadline exceeded)( \(cluster at \S+\))?$`)
 )
 
 // PlainWords replaces the errors of the client library in a text by the cause and the fix. ctx is the context of the
@@ -66,5 +66,5 @@ func PlainWords(ctx context.Context, text string) string {
 	if errors.Is(ctx.Err(), context.Canceled) {
 		text = canceled.ReplaceAllString(text, "${1}interrupted")
 	}
-	return noAnswer.ReplaceAllString(text, "${1}a node did not answer in time; 'gregor doctor' names it")
+	return noAnswer.ReplaceAllString(text, "${1}a node did not answer in time${2}; 'gregor doctor' names it")
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
+	"os"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -49,5 +51,19 @@ func TestWithFixes(t *testing.T) {
 	interrupt()
 	if got := PlainWords(ctx, "group g: "+ctx.Err().Error()); got != "group g: interrupted" {
 		t.Error(got)
+	}
+}
+
+func TestATimeoutIsExplainedBesideTheAddressesOfTheCluster(t *testing.T) {
+	o := &Options{}
+	o.Brokers = []string{"a:9092", "b:9092"}
+	slow := &net.OpError{Op: "read", Net: "tcp", Source: &net.TCPAddr{Port: 5}, Addr: &net.TCPAddr{Port: 9092}, Err: os.ErrDeadlineExceeded}
+	for err, want := range map[error]string{
+		slow:                     "the broker at :9092 does not answer; run 'gregor doctor', and read the broker's log",
+		context.DeadlineExceeded: "a node did not answer in time (cluster at a:9092,b:9092); 'gregor doctor' names it",
+	} {
+		if got := PlainWords(t.Context(), o.Error(err).Error()); got != want {
+			t.Errorf("%v is explained as %q", err, got)
+		}
 	}
 }
