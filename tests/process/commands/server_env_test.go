@@ -100,7 +100,7 @@ func TestFromEnvFormatsOnlyEmptyFolders(t *testing.T) {
 	}
 }
 
-// awaitVoters waits until the quorum has three voters, none of which has the directory id `lost`. It returns the id of voter 0.
+// awaitVoters waits until the quorum has three voters with equal logs, none of which has the directory id `lost`. It returns the id of voter 0.
 func awaitVoters(t *testing.T, broker string, lost [16]byte) [16]byte {
 	t.Helper()
 	cl, _ := kgo.NewClient(kgo.SeedBrokers(broker))
@@ -112,7 +112,11 @@ func awaitVoters(t *testing.T, broker string, lost [16]byte) [16]byte {
 		if err != nil || len(resp.Topics) == 0 || len(resp.Topics[0].Partitions[0].CurrentVoters) != 3 {
 			continue
 		}
-		for _, v := range resp.Topics[0].Partitions[0].CurrentVoters {
+		voters := resp.Topics[0].Partitions[0].CurrentVoters
+		if voters[0].LogEndOffset != voters[1].LogEndOffset || voters[1].LogEndOffset != voters[2].LogEndOffset {
+			continue // the leader lists a new voter before the others have that record, and its loss would then end the quorum
+		}
+		for _, v := range voters {
 			if v.ReplicaID == 0 && v.ReplicaDirectoryID != lost {
 				return v.ReplicaDirectoryID
 			}
