@@ -12,10 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/tests/rig"
-	"github.com/gregorbroker/gregor/tools/admin/dial"
-	"github.com/gregorbroker/gregor/tools/cli"
 	"github.com/gregorbroker/gregor/tools/cli/consume"
 )
 
@@ -36,11 +33,7 @@ func (s *slowLines) Write(data []byte) (int, error) {
 }
 
 func (c undeleteCluster) consumeInto(out io.Writer, args ...string) error {
-	cmd := consume.Command()
-	cmd.SilenceErrors, cmd.SilenceUsage = true, true
-	cmd.SetArgs(args)
-	cmd.SetOut(out)
-	return cmd.ExecuteContext(cli.WithConnection(c.Ctx, dial.Connection{Brokers: []string{c.Addr(1)}, Dialer: &conn.Dialer{Timeout: time.Minute, Connect: c.Dial}}))
+	return executeInto(c.Rig, consume.Command(), out, args...)
 }
 
 func TestConsumeTakesTheStartOfANewPartitionForNoCommit(t *testing.T) {

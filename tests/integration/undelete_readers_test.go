@@ -85,7 +85,7 @@ func TestUndeleteReplacesNoTopicThatConsumersRead(t *testing.T) {
 	})
 }
 
-// With the client id of the other commands, undelete would take its own connection for that of an earlier gregor consume.
+// With the client id of the other commands, undelete would take its own connection for that of a consume command that has ended.
 func TestUndeleteHasItsOwnClientID(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
 		c := startUndelete(t, rig.Options{})

@@ -3,12 +3,14 @@ package integration
 import (
 	"context"
 	"fmt"
+	"io"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kversion"
@@ -28,17 +30,21 @@ import (
 func topicCommand(r *rig.Rig, line string, succeeds bool, pattern string) string {
 	r.T.Helper()
 	var out rig.Output
-	cmd := cli.TopicCommand()
-	cmd.SilenceErrors, cmd.SilenceUsage = true, true
-	cmd.SetArgs(strings.Fields(line))
-	cmd.SetOut(&out)
-	cmd.SetErr(&out)
-	err := cmd.ExecuteContext(cli.WithConnection(r.Ctx, dial.Connection{Brokers: []string{r.Addr(1)}, Dialer: &conn.Dialer{Timeout: time.Minute, Connect: r.Dial}}))
+	err := executeInto(r, cli.TopicCommand(), &out, strings.Fields(line)...)
 	text := fmt.Sprintln(out.String(), err)
 	if (err == nil) != succeeds || !regexp.MustCompile(pattern).MatchString(text) {
 		r.T.Fatalf("gregor topic %s: want success=%v and %q:\n%s", line, succeeds, pattern, text)
 	}
 	return text
+}
+
+// executeInto runs a command against broker 1.
+func executeInto(r *rig.Rig, cmd *cobra.Command, out io.Writer, args ...string) error {
+	cmd.SilenceErrors, cmd.SilenceUsage = true, true
+	cmd.SetArgs(args)
+	cmd.SetOut(out)
+	cmd.SetErr(out)
+	return cmd.ExecuteContext(cli.WithConnection(r.Ctx, dial.Connection{Brokers: []string{r.Addr(1)}, Dialer: &conn.Dialer{Timeout: time.Minute, Connect: r.Dial}}))
 }
 
 type undeleteCluster struct{ *rig.Rig }

@@ -48,13 +48,16 @@ func withListHints(text string) string {
 	return unknownQueue.ReplaceAllString(text, "$0 ('gregor share list' shows the share groups)")
 }
 
-// These match kgo's and Go's errors at the end of a line, or before the addresses that Options.Error adds.
+// networkErrorEnd matches the end of a line, and captures the addresses that Options.Error may have added.
+const networkErrorEnd = `( \(cluster at \S+\))?$`
+
+// These match kgo's and Go's errors at the end of a line.
 var (
 	unknownBroker  = lazyregexp.New(`(?m)(^|: )unknown broker$`)
-	timedOut       = lazyregexp.New(`(?m)(?:read|write) tcp \S+->(\S+): i/o timeout( \(cluster at \S+\))?$`)
+	timedOut       = lazyregexp.New(`(?m)(?:read|write) tcp \S+->(\S+): i/o timeout` + networkErrorEnd)
 	connectionDied = lazyregexp.New(`the broker connection has died and the request will be retried on a new connection`)
 	canceled       = lazyregexp.New(`(?m)(^|: )context canceled$`)
-	noAnswer       = lazyregexp.New(`(?m)(^|: )context (?:canceled|deadline exceeded)( \(cluster at \S+\))?$`)
+	noAnswer       = lazyregexp.New(`(?m)(^|: )context (?:canceled|deadline exceeded)` + networkErrorEnd)
 )
 
 // PlainWords replaces the errors of the client library in a text by the cause and the fix. ctx is the context of the

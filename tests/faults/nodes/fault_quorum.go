@@ -39,7 +39,11 @@ func lostQuorum(r *run, s step) error {
 
 // resumeRetention is the last step of the guide.
 func (r *run) resumeRetention(ctx context.Context) error {
-	answers, err := r.admin.AlterBrokerConfigs(ctx, []kadm.AlterConfig{{Op: kadm.DeleteConfig, Name: prop.GregorRetentionSuspended.Name()}})
+	return r.alterAllBrokers(ctx, kadm.AlterConfig{Op: kadm.DeleteConfig, Name: prop.GregorRetentionSuspended.Name()})
+}
+
+func (r *run) alterAllBrokers(ctx context.Context, changes ...kadm.AlterConfig) error {
+	answers, err := r.admin.AlterBrokerConfigs(ctx, changes)
 	if err != nil {
 		return err
 	}

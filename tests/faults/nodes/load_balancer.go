@@ -12,12 +12,9 @@ import (
 // startBalancer turns the automatic balancer on. It replaces the replicas of every broker that a fault ends, and fills it again.
 func startBalancer(r *run) (func() error, error) {
 	set := func(ctx context.Context, enable string) (int, error) {
-		answers, err := r.admin.AlterBrokerConfigs(ctx, []kadm.AlterConfig{{Name: "gregor.balance.auto.enable", Value: &enable},
-			{Name: "gregor.balance.auto.interval.ms", Value: new("200")}, {Name: "gregor.balance.auto.dead.broker.timeout.ms", Value: new("0")}})
-		if err != nil {
-			return 0, err
-		}
-		return 0, answers[0].Err
+		return 0, r.alterAllBrokers(ctx, kadm.AlterConfig{Name: "gregor.balance.auto.enable", Value: &enable},
+			kadm.AlterConfig{Name: "gregor.balance.auto.interval.ms", Value: new("200")},
+			kadm.AlterConfig{Name: "gregor.balance.auto.dead.broker.timeout.ms", Value: new("0")})
 	}
 	r.settle = append(r.settle, func() error {
 		return errors.Join(r.await("the balancer to be off", func(ctx context.Context) (int, error) { return set(ctx, "false") }),
