@@ -26,9 +26,9 @@ func newDescribeShareGroupOffsets(p Parts) Handle {
 }
 
 // addShareStats adds the statistics of the share partitions that this broker leads, if the
-// request has extensions.StatsScopeTag. It leaves out the topics for which visible() is false.
+// request has extensions.AskStatsTag. It leaves out the topics for which visible() is false.
 func addShareStats(r *kmsg.DescribeShareGroupOffsetsRequest, resp *kmsg.DescribeShareGroupOffsetsResponse, readers *sharegroup.Service, visible func(ids.TopicID) bool) {
-	if !extensions.StatsScopeTag.In(&r.UnknownTags) {
+	if !extensions.AskStatsTag.In(&r.UnknownTags) {
 		return
 	}
 	groups := map[string]bool{}

@@ -13,7 +13,6 @@
 package backlog
 
 import (
-	"encoding/json"
 	"io"
 	"maps"
 	"sync"
@@ -54,8 +53,6 @@ type Query struct {
 	NowMs         int64 // for the Schedule
 	RetentionMs   int64 `json:",omitempty"` // of the topic, for the Schedule; 0 or less for no limit
 	IsHeld        bool  `json:",omitempty"` // for the Outlook
-	// Outlook is always set. Only the last release reads it, and would otherwise leave out Result.Outlook.
-	Outlook bool `json:",omitempty"`
 }
 
 // Result answers a Query.
@@ -64,17 +61,6 @@ type Result struct {
 	Outlook *extensions.Outlook
 	// TruncatedStart is the start offset that the state will have, if its next load truncates it.
 	TruncatedStart *ids.Offset `json:",omitempty"`
-}
-
-// resultFields is Result without its methods.
-type resultFields Result
-
-// UnmarshalJSON also accepts a plain number, with which the last release answers extensions.Unknown.
-func (r *Result) UnmarshalJSON(text []byte) error {
-	if json.Unmarshal(text, &r.Records) == nil {
-		return nil
-	}
-	return json.Unmarshal(text, (*resultFields)(r))
 }
 
 // Counter counts backlogs in the partitions that this broker leads. It is safe for concurrent use.

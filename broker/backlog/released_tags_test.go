@@ -40,11 +40,3 @@ func TestBoundPayloadsKeepTheirBytes(t *testing.T) {
 		`"Schedule":{"DelayMs":9,"ByHeader":true},"NowMs":10}]`)
 	keeps(t, ResultsTag, 1000020, `[{"Records":1,"Outlook":{"first":2,"scheduled":0,"expiring":0}},{"Records":-1,"Outlook":null}]`)
 }
-
-func TestResultOfTheLastReleaseMayBeANumber(t *testing.T) {
-	var tags kmsg.Tags
-	tags.Set(ResultsTag.Number(), []byte(`[-1]`))
-	if got, _ := ResultsTag.Get(&tags); len(got) != 1 || got[0] != (Result{Records: -1}) {
-		t.Errorf("read %+v", got)
-	}
-}

@@ -50,7 +50,7 @@ func (l *logEnds) lookUp(ctx context.Context, backlogs []deliverystate.Backlog) 
 		q := byLeader[leader]
 		own := groups.own(b.Group)
 		query := backlog.Query{Backlog: b, ReadCommitted: own[prop.ShareIsolationLevel.Name()] == "read_committed",
-			Schedule: scheduleOf(own), NowMs: l.Now().UnixMilli(), Outlook: true}
+			Schedule: scheduleOf(own), NowMs: l.Now().UnixMilli()}
 		query.IsHeld = isQueue(own) && l.Config().IsRetentionDefault(img.Configs.Topic(t.Name))
 		if query.Schedule.On() && !query.IsHeld {
 			query.RetentionMs = l.retentionMs(img, t.Name)

@@ -68,7 +68,6 @@ func encodeRead(group string, list []*shareOperation) kmsg.Request {
 	for _, o := range list {
 		p := kmsg.NewReadShareGroupStateRequestTopicPartition()
 		p.Partition, p.LeaderEpoch = o.key.Partition, int32(o.state.LeaderEpoch)
-		deliverystate.CheckpointTag.Ask(&p.UnknownTags) // the last release would otherwise leave out FullEnd
 		if len(o.state.Epochs) > 0 {
 			deliverystate.EpochsTag.Set(&p.UnknownTags, o.state.Epochs)
 		}

@@ -13,9 +13,6 @@ func GroupsFeature(claim string) string { return extensions.ACLGroups(claim).Fea
 // RegisteredFeatures returns the features in the registration of a node with this value of gregor.acl.groups.claim.
 func RegisteredFeatures(claim string) []VersionRange {
 	features := SupportedFeatures()
-	for _, name := range extensions.Features {
-		features = append(features, VersionRange{name, 0, 1})
-	}
 	if claim == "" {
 		return features
 	}

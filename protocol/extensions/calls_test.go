@@ -23,26 +23,7 @@ type sentCall struct {
 // send checks that a call has the bytes that the last release expects, and that the receiver reads the same request.
 func send[Q, A any](t *testing.T, call Call[Q, A], request Q, key kmsg.Key, tag uint32, bytes string) sentCall {
 	t.Helper()
-	return sendTags(t, call, request, key, map[uint32]string{tag: bytes})
-}
-
-// sendTwice is send for a call that also travels in a union. The receiver must accept each form alone.
-func sendTwice[Q, A any](t *testing.T, call Call[Q, A], request Q, own uint32, plain, inUnion string) sentCall {
-	t.Helper()
-	unionTags := map[kmsg.Key]uint32{kmsg.DescribeCluster: 1000085, kmsg.ReadShareGroupStateSummary: 1000007}
-	forms := map[uint32]string{own: plain, unionTags[call.Carrier]: inUnion}
-	for tag, bytes := range forms {
-		carrier := call.Carrier.Request()
-		requestTags(carrier).Set(tag, []byte(bytes))
-		if read, found, err := call.ReadRequest(carrier); !found || err != nil || !reflect.DeepEqual(read, request) {
-			t.Errorf("%s in tag %d was read as %+v, %t, %v; want %+v", call.Name, tag, read, found, err, request)
-		}
-	}
-	return sendTags(t, call, request, call.Carrier, forms)
-}
-
-func sendTags[Q, A any](t *testing.T, call Call[Q, A], request Q, key kmsg.Key, want map[uint32]string) sentCall {
-	t.Helper()
+	want := map[uint32]string{tag: bytes}
 	sent := sentCall{Declaration: call.Declaration, finds: func(carrier kmsg.Request) bool {
 		_, found, _ := call.ReadRequest(carrier)
 		return found
@@ -63,14 +44,15 @@ func sendTags[Q, A any](t *testing.T, call Call[Q, A], request Q, key kmsg.Key, 
 
 func TestCallsKeepTheirBytesAndAreNeverConfused(t *testing.T) {
 	all := []sentCall{
-		sendTwice(t, FindRegistry, None{}, 1000201, `{}`, `{}`),
-		sendTwice(t, SwitchToRegistry, None{}, 1000202, `{}`, `{"registry":true}`),
-		sendTwice(t, CheckRegistry, None{}, 1000203, `{}`, `{"check":true}`),
-		sendTwice(t, CheckPeer, None{}, 1000204, `{}`, `{"peer":true}`),
-		sendTwice(t, SwitchToListener, ListenerRequest{"A", 2}, 1000205, `{"listener":"A","node":2}`, `{"listener":"A","node":2}`),
-		sendTwice(t, GetReport, ReportRequest{Keys: []string{"k"}}, 1000206, `{"keys":["k"]}`, `{"report":{"keys":["k"]}}`),
-		sendTwice(t, GetStatus, StatusRequest{}, 1000207, `{}`, `{"status":{}}`),
-		sendTwice(t, GetUsage, UsageRequest{Periods: 2}, 1000208, `{"periods":2}`, `{"usage":{"periods":2}}`),
+		send(t, FindRegistry, None{}, kmsg.DescribeCluster, 1000201, `{}`),
+		send(t, SwitchToRegistry, None{}, kmsg.DescribeCluster, 1000202, `{}`),
+		send(t, CheckRegistry, None{}, kmsg.DescribeCluster, 1000203, `{}`),
+		send(t, CheckPeer, None{}, kmsg.DescribeCluster, 1000204, `{}`),
+		send(t, SwitchToListener, ListenerRequest{"A", 2}, kmsg.DescribeCluster, 1000205, `{"listener":"A","node":2}`),
+		send(t, GetReport, ReportRequest{Keys: []string{"k"}, Voters: []ids.NodeID{1}, Relay: []ids.NodeID{2}}, kmsg.DescribeCluster, 1000206,
+			`{"keys":["k"],"voters":[1],"relay":[2]}`),
+		send(t, GetStatus, StatusRequest{[]ids.NodeID{1}, new(ids.NodeID(0))}, kmsg.DescribeCluster, 1000207, `{"relay":[1],"callBack":0}`),
+		send(t, GetUsage, UsageRequest{2, true, true}, kmsg.DescribeCluster, 1000208, `{"periods":2,"topics":true,"withoutNodes":true}`),
 		send(t, GetLastUses, []ids.TopicID{{15: 1}}, kmsg.DescribeCluster, 1000300, `[[0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,1]]`),
 		send(t, ListHiddenQueues, []ids.TopicID{{15: 1}}, kmsg.DescribeCluster, 1000333, `[[0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,1]]`),
 		send(t, GetTopicRoles, []ids.TopicID{{15: 1}}, kmsg.DescribeCluster, 1000301, `[[0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,1]]`),
@@ -81,15 +63,12 @@ func TestCallsKeepTheirBytesAndAreNeverConfused(t *testing.T) {
 			`{"type":"GROUP","names":["g"]}`),
 		send(t, FindNewReaders, NewName{"a", "b"}, kmsg.DescribeCluster, 1000315, `{"from":"a","to":"b"}`),
 		send(t, GetLagHistory, "g", kmsg.DescribeCluster, 1000314, `"g"`),
-		sendTwice(t, PauseMember, Pause{Member: Member{"g", "m"}, From: 1}, 1000209,
-			`{"group":"g","member":"m","from":1,"end":false}`,
+		send(t, PauseMember, Pause{Member: Member{"g", "m"}, From: 1}, kmsg.ReadShareGroupStateSummary, 1000209,
 			`{"group":"g","member":"m","from":1,"end":false}`),
-		sendTwice(t, ReportProgress, ProgressReport{1, []Progress{{Member: Member{"g", "m"}}}}, 1000210,
-			`{"from":1,"progress":[{"group":"g","member":"m"}]}`,
-			`{"group":"","member":"","from":1,"end":true,"progress":[{"group":"g","member":"m"}]}`),
-		sendTwice(t, ReportWorkers, WorkersReport{1, &Workers{Group: "g"}}, 1000211,
-			`{"from":1,"workers":{"group":"g"}}`,
-			`{"group":"","member":"","from":1,"end":true,"workers":{"group":"g"}}`),
+		send(t, ReportProgress, ProgressReport{1, []Progress{{Member: Member{"g", "m"}}}}, kmsg.ReadShareGroupStateSummary, 1000210,
+			`{"from":1,"progress":[{"group":"g","member":"m"}]}`),
+		send(t, ReportWorkers, WorkersReport{1, &Workers{Group: "g"}}, kmsg.ReadShareGroupStateSummary, 1000211,
+			`{"from":1,"workers":{"group":"g"}}`),
 		send(t, ListJobs, JobQuery{"g", "t", 1, 2}, kmsg.DescribeShareGroupOffsets, 1000008,
 			`{"topic":"t","partition":1,"limit":2}`),
 		send(t, ChangeJob, GroupJobChange{"g", JobChange{"t", 1, 2, SkipJob}}, kmsg.AlterShareGroupOffsets, 1000008,
@@ -120,6 +99,16 @@ func TestCallWithoutItsRequiredFieldIsMalformed(t *testing.T) {
 	}
 	if _, found, err := ReportProgress.ReadRequest(carrier); !found || err == nil {
 		t.Errorf("ReportProgress: found %t, error %v", found, err)
+	}
+}
+
+// The last release also sends some calls in the tags 1000085 and 1000007.
+func TestSecondFormOfACallIsIgnored(t *testing.T) {
+	carrier := new(kmsg.DescribeClusterRequest)
+	carrier.UnknownTags.Set(1000207, []byte(`{"relay":[1]}`))
+	carrier.UnknownTags.Set(1000085, []byte(`{"status":{"relay":[1]}}`))
+	if got, found, err := GetStatus.ReadRequest(carrier); !found || err != nil || len(got.Relay) != 1 {
+		t.Errorf("read %+v, %t, %v", got, found, err)
 	}
 }
 

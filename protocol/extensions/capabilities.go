@@ -15,9 +15,9 @@ import (
 // Gregor and GregorPeer tell gregor from Apache Kafka. Add another capability only for a rolling upgrade from the last
 // release, and stop asking for it one release later. Choose its sign:
 //   - If the sender of a request decides, use a new tag. Add it to Announce, and to the sender's call of Ask.
-//   - If the decision comes from the metadata, use a feature gregor.NAME, and add it to Features. Apache Kafka's
-//     controller warns of the unknown feature, and stores it. Finalize it only if nodes without it must be refused, as
-//     ACLGroups is while ACLs name groups.
+//   - If the decision comes from the metadata, use a feature gregor.NAME, and add it to image.RegisteredFeatures.
+//     Apache Kafka's controller warns of the unknown feature, and stores it. Finalize it only if nodes without it must
+//     be refused, as ACLGroups is while ACLs name groups.
 type Capability[N Node] struct{ sign sign }
 
 // sign is the way in which a node announces a capability. One field is set.
@@ -38,13 +38,7 @@ var (
 	Gregor = Capability[Registration]{sign{prefix: GregorPrefix}}
 	// GregorPeer means that the broker at the other end of a connection runs gregor, and not Apache Kafka.
 	GregorPeer = Capability[Peer]{sign{tag: MarkerFenceTag.number}}
-	// AnyLetterTopic means that the broker writes dead letters to a topic without the prefix dlq., unless a prefix is set.
-	AnyLetterTopic = Capability[Peer]{sign{tag: uint32(LetterTag)}}
 )
-
-// Features are in the registration of every node, with the levels 0 to 1. Only the last release looks for these two.
-// Without them, its controllers would refuse long jobs and closed topics during a rolling upgrade.
-var Features = []string{"gregor.share.long.jobs", "gregor.closed.topics"}
 
 // ACLGroups means that the node reads the groups of clients from this claim (gregor.acl.groups.claim).
 func ACLGroups(claim string) Capability[Registration] {
@@ -64,12 +58,11 @@ func Ask(req *kmsg.ApiVersionsRequest, wanted ...Capability[Peer]) {
 	}
 }
 
-// Announce adds this broker's capabilities to a response, as far as the request asks for them. Only the nodes and
-// commands of the last release ask with the last three tags.
+// Announce adds this broker's capabilities to a response, as far as the request asks for them. Only the commands of
+// the last release ask with LetterTag: without it they would demand the prefix dlq. for dead-letter topics.
 func Announce(req *kmsg.ApiVersionsRequest, resp *kmsg.ApiVersionsResponse) {
-	tags := [...]uint32{GregorPeer.sign.tag, AnyLetterTopic.sign.tag, StreamTag.number, RestoredBatchesTag.number, MirrorTag.number}
-	for _, tag := range tags {
-		if flag := Flag(tag); flag.In(&req.UnknownTags) {
+	for _, flag := range [...]Flag{Flag(GregorPeer.sign.tag), LetterTag} {
+		if flag.In(&req.UnknownTags) {
 			flag.Set(&resp.UnknownTags)
 		}
 	}
@@ -106,6 +99,6 @@ const GregorPrefix = "gregor\x81"
 // NewIncarnation returns the id of one run of a node.
 func NewIncarnation(rnd io.Reader) (ids.UUID, error) {
 	id, err := ids.RandomUUID(rnd)
-	copy(id[:], GregorPrefix+"u\x80s\x80") // the last release takes a shorter prefix for a node without undelete
+	copy(id[:], GregorPrefix)
 	return id, err
 }

@@ -6,7 +6,6 @@ import (
 	"maps"
 	"net/netip"
 	"reflect"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -59,8 +58,6 @@ var payloads = []payload{
 	pin(ArrivalTag, 1000100, 258, unhex("0000000000000102")),
 	pin(queueStartsTag, 1000101, QueueStarts{1: {{Group: "g", Partition: 2, Offset: 3}}, 4: nil},
 		`{"1":[{"g":"g","t":[0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,0],"p":2,"o":3}],"4":null}`),
-	pin(StatsScopeTag, 1000002, "", ""),
-	pin(StatsScopeTag, 1000002, "counters", "counters"),
 	pin(ShareStatsTag, 1000002,
 		[]ShareStats{{Group: "g", TopicID: id, Partition: 1, Start: 2, End: 3, Available: 4, Acquired: 5, Acknowledged: 6, Archived: 7,
 			Claimed: 8, Delayed: 9, Blocked: 10, OldestLockMs: 11, Redeliveries: 12, DeadLetters: 13, LostDeadLetters: 14,
@@ -74,14 +71,14 @@ var payloads = []payload{
 	pin(MarkerFenceTag, 1000005, MarkerFence{Attempt: 3, Topic: id, LeaderEpochs: []ids.LeaderEpoch{4, 5}},
 		unhex("0000000000000003"+idHex+"00000004 00000005")),
 	pin(MarkerWaitTag, 1000006, MarkerWait{SinceMs: 1, Cause: "why"}, unhex("0000000000000001")+"why"),
-	pin(memberTag, 1000007, memberUnion{Pause: Pause{Member: Member{"g", "m"}, From: 1, End: true}, Progress: []Progress{{Member{"h", "n"}, 2, true, nil, nil}}},
-		`{"group":"g","member":"m","from":1,"end":true,"progress":[{"group":"h","member":"n","deliveries":2,"answered":true}]}`),
-	pin(memberTag, 1000007, memberUnion{Progress: []Progress{{Handover: &Handover{ids.TopicID{}, 1, 2, 3, 4, []Wait{{5, 6, 7, true, true, -8}}}}}},
-		`{"group":"","member":"","from":0,"end":false,"progress":[{"group":"","member":"","handover":{"topicId":[0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,0],`+
+	pin(pauseTag, 1000209, Pause{Member{"g", "m"}, 1, true, 2}, `{"group":"g","member":"m","from":1,"end":true,"servedAt":2}`),
+	pin(progressTag, 1000210, ProgressReport{1, []Progress{{Member{"h", "n"}, 2, true, nil, nil}}},
+		`{"from":1,"progress":[{"group":"h","member":"n","deliveries":2,"answered":true}]}`),
+	pin(progressTag, 1000210, ProgressReport{Progress: []Progress{{Handover: &Handover{ids.TopicID{}, 1, 2, 3, 4, []Wait{{5, 6, 7, true, true, -8}}}}}},
+		`{"from":0,"progress":[{"group":"","member":"","handover":{"topicId":[0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,0],`+
 			`"partition":1,"leaderEpoch":2,"stateEpoch":3,"stillMs":4,"waits":[{"first":5,"last":6,"deliveries":7,"locked":true,"delayed":true,"atMs":-8}]}}]}`),
-	pin(memberTag, 1000007, memberUnion{Pause: Pause{From: 1, ServedAt: 2}, Workers: &Workers{"g", []string{"b"}, []string{"i"}, []Unserved{{id, 3, 4}}}},
-		`{"group":"","member":"","from":1,"end":false,"servedAt":2,"workers":{"group":"g","busy":["b"],"idle":["i"],`+
-			`"unserved":[{"topicId":`+idJSON+`,"partition":3,"jobs":4}]}}`),
+	pin(workersTag, 1000211, WorkersReport{1, &Workers{"g", []string{"b"}, []string{"i"}, []Unserved{{id, 3, 4}}}},
+		`{"from":1,"workers":{"group":"g","busy":["b"],"idle":["i"],"unserved":[{"topicId":`+idJSON+`,"partition":3,"jobs":4}]}}`),
 	pin(goneTag, 1000007, []string{"m"}, `["m"]`),
 	pin(jobQueryTag, 1000008, JobQuery{Topic: "t", Partition: 1, Limit: 2}, `{"topic":"t","partition":1,"limit":2}`),
 	pin(jobListTag, 1000008, JobList{Jobs: []Job{{Offset: 1, State: "locked", Member: "m", Deliveries: 2, LeftMs: 3, Blocks: 4}}, More: 5},
@@ -173,21 +170,15 @@ var payloads = []payload{
 		`{"ID":`+idJSON+`,"LeaderEpoch":3,"Partition":4,"First":5,"ProducerEpoch":6,"Commit":true}`),
 	pin(markerErrorTag, 1000063, "failed", "failed"),
 	pin(SchemasBatchTag, 1000081, []byte("batch"), "batch"),
-	pin(serviceTag, 1000085, serviceUnion{ListenerRequest{"A", 2}, true, true, nil, nil, false, nil}, `{"listener":"A","node":2,"registry":true,"check":true}`),
-	pin(serviceTag, 1000085, serviceUnion{Usage: &UsageRequest{2, true, true}},
-		`{"usage":{"periods":2,"topics":true,"withoutNodes":true}}`),
 	pin(servicesTag, 1000085, Services{Usage: []UsagePeriod{{9, []UsageRow{{UsageKey{"u", "c", "a", "t"}, "s", "g", UsageCounts{
 		BytesIn: 1, BytesOut: 2, Requests: 3, FailedRequests: 4, HandlerNanos: 5, ThrottleNanos: 6, OpenConnections: 7, NewConnections: 8, RefusedConnections: 9,
 		FailedLogins: 10, NewProducers: 11, ProduceRequests: 12, MetadataRequests: 13, Commits: 14, SmallCommits: 15, NewMembers: 16,
 		Writes: 17, WriteNanos: 18, Refusals: 19, BytesWithoutRack: 20}, Refusal{3, 29, "t", "g"}}}}}},
 		`{"usage":[{"ms":9,"rows":[{"user":"u","clientId":"c","address":"a","topic":"t","software":"s","group":"g",`+
 			`"counts":[1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20],"refusal":{"key":3,"code":29,"topic":"t","group":"g"}}]}]}`),
-	pin(serviceTag, 1000085, serviceUnion{Status: &StatusRequest{[]ids.NodeID{1}, new(ids.NodeID(0))}}, `{"status":{"relay":[1],"callBack":0}}`),
 	pin(servicesTag, 1000085, Services{Statuses: []NodeStatus{{1, "a", "b", "c", map[ids.NodeID]string{2: "d"}, AuditStatus{"t", 4, 3, "e"}}}},
 		`{"statuses":[{"node":1,"unanswered":"a","unknown":"b","notInSync":"c","unreached":{"2":"d"},`+
 			`"audit":{"topic":"t","written":4,"sent":3,"error":"e"}}]}`),
-	pin(serviceTag, 1000085, serviceUnion{Report: &ReportRequest{Keys: []string{"k"}, Voters: []ids.NodeID{1}, Relay: []ids.NodeID{2}}, Peer: true},
-		`{"report":{"keys":["k"],"voters":[1],"relay":[2]},"peer":true}`),
 	pin(servicesTag, 1000085, Services{Peer: &PeerCheck{1, "u"}, Forbidden: true, Reports: []NodeReport{{1, true, true, true, nil, nil, true,
 		map[string]string{"k": "v"}, map[string]string{"L": "SSL"}, nil, map[string]int64{"L": 2}, []Override{{"a", "b", "c", "d", true}},
 		[]StalledWork{{"p", "e", "c", true}}, []Link{{3, true, "L", "h:1", true, "e", true, 4, new(ids.NodeID(5)), "u"}},
@@ -312,13 +303,10 @@ func TestGregorIsToldFromApacheKafka(t *testing.T) {
 
 // A rolling upgrade needs these signs.
 func TestTheLastReleaseFindsItsCapabilities(t *testing.T) {
-	if current, err := NewIncarnation(rand.Reader); err != nil || string(current[:11]) != "gregor\x81u\x80s\x80" {
+	if current, err := NewIncarnation(rand.Reader); err != nil || string(current[:7]) != "gregor\x81" {
 		t.Errorf("the incarnation id is %q: %v", current[:], err)
 	}
-	if !slices.Contains(Features, "gregor.share.long.jobs") || !slices.Contains(Features, "gregor.closed.topics") {
-		t.Errorf("the features are %q", Features)
-	}
-	for _, tag := range []uint32{1000005, 1000023, 1000025, 1000027} {
+	for _, tag := range []uint32{1000003, 1000005} {
 		req, resp := new(kmsg.ApiVersionsRequest), new(kmsg.ApiVersionsResponse)
 		Flag(tag).Set(&req.UnknownTags)
 		if Announce(req, resp); !maps.Equal(contents(&resp.UnknownTags), map[uint32]string{tag: ""}) {

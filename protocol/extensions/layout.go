@@ -63,39 +63,15 @@ func (l layout[Q, A]) orEmpty() layout[Q, A] {
 	return l
 }
 
-// union is a payload that several calls share. The last release knows these calls only in this form.
-//
-// Each such call also has a tag of its own. Senders write both forms, and receivers accept either. So the next release
-// can delete the unions, and use inTags with the same tags for the answers.
-type union interface {
-	// field returns the name of the JSON field that selects the call, or "" for the call that has none.
-	field() string
-}
-
-// inField returns the layout of a call with the tag `own`, which is also a field of the union in the layout `all`.
-func inField[U union, Q, A any](own uint32, all layout[U, A], field string, wrap func(Q) U, unwrap func(U) Q) layout[Q, A] {
-	plain := Tag[Q]{number: own}
-	return layout[Q, A]{
-		tag: own, writeAnswer: all.writeAnswer, readAnswer: all.readAnswer,
-		writeRequest: func(req kmsg.Request, q Q) {
-			plain.Set(requestTags(req), q)
-			all.writeRequest(req, wrap(q))
-		},
-		readRequest: func(req kmsg.Request) (Q, bool, error) {
-			q, found, err := plain.Read(requestTags(req))
-			if found {
-				if err == nil && wrap(q).field() != field {
-					err = errIncomplete
-				}
-				return q, true, err
-			}
-			u, found, err := all.readRequest(req)
-			if !found || u.field() != field {
-				return q, false, nil
-			}
-			return unwrap(u), true, err
-		},
-	}
+// requiring returns a JSON tag whose value is malformed unless isComplete accepts it.
+func requiring[T any](number uint32, isComplete func(T) bool) Tag[T] {
+	return Tag[T]{number: number, decode: func(data []byte) (T, error) {
+		value, err := decodeJSON[T](data)
+		if err == nil && !isComplete(value) {
+			err = errIncomplete
+		}
+		return value, err
+	}}
 }
 
 var errIncomplete = errors.New("a required field of the call is missing")

@@ -24,7 +24,7 @@ var (
 type Strays struct {
 	Folders int   `json:"folders"`
 	Bytes   int64 `json:"bytes"`
-	// Latest is the path of the directory that the broker has found last. Older brokers leave it out.
+	// Latest is the path of the directory that the broker has found last.
 	Latest string `json:"latest,omitempty"`
 }
 

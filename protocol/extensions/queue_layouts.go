@@ -6,36 +6,20 @@ import (
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
+// The answers of PauseMember and ReportWorkers share one number.
 var (
-	memberTag   = Tag[memberUnion]{number: 1_000_007}
-	occupiedTag = Flag(memberTag.number)
-	goneTag     = Tag[[]string]{number: memberTag.number}
+	occupiedTag = Flag(goneTag.number)
+	goneTag     = Tag[[]string]{number: 1_000_007}
 )
 
-// memberUnion is the union of PauseMember, ReportProgress and ReportWorkers.
-type memberUnion struct {
-	Pause
-	Progress []Progress `json:"progress,omitempty"`
-	Workers  *Workers   `json:"workers,omitempty"`
-}
+var (
+	pauseTag    = Tag[Pause]{number: 1_000_209}
+	progressTag = requiring(1_000_210, func(r ProgressReport) bool { return len(r.Progress) > 0 })
+	workersTag  = requiring(1_000_211, func(r WorkersReport) bool { return r.Workers != nil })
+)
 
-func (u memberUnion) field() string {
-	switch {
-	case u.Workers != nil:
-		return "workers"
-	case len(u.Progress) > 0:
-		return "progress"
-	}
-	return ""
-}
-
-var pauseLayout = inField(1_000_209, withOccupiedFlag(), "",
-	func(p Pause) memberUnion { return memberUnion{Pause: p} },
-	func(u memberUnion) Pause { return u.Pause },
-).inGroup(func(p Pause) string { return p.Group })
-
-func withOccupiedFlag() layout[memberUnion, bool] {
-	l := inTags(memberTag, Tag[bool]{})
+var pauseLayout = func() layout[Pause, bool] {
+	l := inTags(pauseTag, Tag[bool]{}).inGroup(func(p Pause) string { return p.Group })
 	l.writeAnswer = func(resp kmsg.Response, isOccupied bool) {
 		if isOccupied {
 			occupiedTag.Set(responseTags(resp))
@@ -43,7 +27,7 @@ func withOccupiedFlag() layout[memberUnion, bool] {
 	}
 	l.readAnswer = func(resp kmsg.Response) (bool, bool, error) { return occupiedTag.In(responseTags(resp)), true, nil }
 	return l
-}
+}()
 
 // ProgressReport is the request of ReportProgress. Progress must not be empty.
 type ProgressReport struct {
@@ -51,12 +35,7 @@ type ProgressReport struct {
 	Progress []Progress `json:"progress"`
 }
 
-var progressLayout = inField(1_000_210, withoutAnswer(memberTag), "progress",
-	func(r ProgressReport) memberUnion {
-		return memberUnion{Pause{From: r.From, End: true}, r.Progress, nil}
-	},
-	func(u memberUnion) ProgressReport { return ProgressReport{u.From, u.Progress} },
-).inGroup(func(r ProgressReport) string { return r.Progress[0].Group })
+var progressLayout = withoutAnswer(progressTag).inGroup(func(r ProgressReport) string { return r.Progress[0].Group })
 
 // WorkersReport is the request of ReportWorkers.
 type WorkersReport struct {
@@ -64,10 +43,7 @@ type WorkersReport struct {
 	Workers *Workers   `json:"workers"`
 }
 
-var workersLayout = inField(1_000_211, inTags(memberTag, goneTag), "workers",
-	func(r WorkersReport) memberUnion { return memberUnion{Pause{From: r.From, End: true}, nil, r.Workers} },
-	func(u memberUnion) WorkersReport { return WorkersReport{u.From, u.Workers} },
-).inGroup(func(r WorkersReport) string { return r.Workers.Group })
+var workersLayout = inTags(workersTag, goneTag).inGroup(func(r WorkersReport) string { return r.Workers.Group })
 
 // WaitingLetters is the request of ResumeLetters. The group and the partitions are in Kafka's fields of the carrier.
 type WaitingLetters = *kmsg.ReadShareGroupStateSummaryRequest

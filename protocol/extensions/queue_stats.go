@@ -3,12 +3,12 @@ package extensions
 import "github.com/gregorbroker/gregor/protocol/ids"
 
 var (
-	// StatsScopeTag in DescribeShareGroupOffsets asks for ShareStatsTag. Its value has no effect.
-	StatsScopeTag = Tag[string]{1_000_002, encodeBytes[string], decodeBytes[string]}
+	// AskStatsTag in DescribeShareGroupOffsets asks for ShareStatsTag. It has no value.
+	AskStatsTag = Tag[None]{number: 1_000_002}
 	// ShareStatsTag of the response describes the request's groups in the partitions that the broker leads.
-	ShareStatsTag = Tag[[]ShareStats]{number: StatsScopeTag.number}
+	ShareStatsTag = Tag[[]ShareStats]{number: AskStatsTag.number}
 	// OutlookTag is in each partition of a group whose entry in the request asks for it. The coordinator answers it.
-	OutlookTag = Tag[Outlook]{number: StatsScopeTag.number}
+	OutlookTag = Tag[Outlook]{number: AskStatsTag.number}
 	// UnfinishedTag is asked and answered like OutlookTag. Its ascending ranges contain all unfinished records, and end
 	// before their second offset. They also contain transaction markers, and finished jobs among scheduled ones.
 	UnfinishedTag = Tag[[][2]ids.Offset]{number: 1_000_332}

@@ -7,73 +7,23 @@ import (
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
-var (
-	serviceTag  = Tag[serviceUnion]{number: 1_000_085}
-	servicesTag = Tag[Services]{number: serviceTag.number}
-)
-
-// serviceUnion is the union of the calls in DescribeCluster. Without a field, it means FindRegistry.
-type serviceUnion struct {
-	ListenerRequest
-	Registry bool           `json:"registry,omitempty"`
-	Check    bool           `json:"check,omitempty"`
-	Report   *ReportRequest `json:"report,omitempty"`
-	Status   *StatusRequest `json:"status,omitempty"`
-	Peer     bool           `json:"peer,omitempty"`
-	Usage    *UsageRequest  `json:"usage,omitempty"`
-}
-
-func (u serviceUnion) field() string {
-	switch {
-	case u.Status != nil:
-		return "status"
-	case u.Report != nil:
-		return "report"
-	case u.Peer:
-		return "peer"
-	case u.Listener != "":
-		return "listener"
-	case u.Registry:
-		return "registry"
-	case u.Check:
-		return "check"
-	case u.Usage != nil:
-		return "usage"
-	}
-	return ""
-}
+// servicesTag has the answers of all calls in this file. Each call has its own tag for the request.
+var servicesTag = Tag[Services]{number: 1_000_085}
 
 var (
-	findRegistryLayout     = fixedService(1_000_201, serviceUnion{})
-	switchToRegistryLayout = fixedService(1_000_202, serviceUnion{Registry: true})
-	checkRegistryLayout    = fixedService(1_000_203, serviceUnion{Check: true})
-	checkPeerLayout        = fixedService(1_000_204, serviceUnion{Peer: true})
-
-	switchToListenerLayout = inField(1_000_205, allServices(), "listener",
-		func(q ListenerRequest) serviceUnion { return serviceUnion{ListenerRequest: q} },
-		func(u serviceUnion) ListenerRequest { return u.ListenerRequest })
-	reportLayout = inField(1_000_206, allServices(), "report",
-		func(q ReportRequest) serviceUnion { return serviceUnion{Report: &q} },
-		func(u serviceUnion) ReportRequest { return *u.Report })
-	statusLayout = inField(1_000_207, allServices(), "status",
-		func(q StatusRequest) serviceUnion { return serviceUnion{Status: &q} },
-		func(u serviceUnion) StatusRequest { return *u.Status })
-	usageLayout = inField(1_000_208, allServices(), "usage",
-		func(q UsageRequest) serviceUnion { return serviceUnion{Usage: &q} },
-		func(u serviceUnion) UsageRequest { return *u.Usage })
+	findRegistryLayout     = service(Tag[None]{number: 1_000_201})
+	switchToRegistryLayout = service(Tag[None]{number: 1_000_202})
+	checkRegistryLayout    = service(Tag[None]{number: 1_000_203})
+	checkPeerLayout        = service(Tag[None]{number: 1_000_204})
+	switchToListenerLayout = service(requiring(1_000_205, func(q ListenerRequest) bool { return q.Listener != "" }))
+	reportLayout           = service(Tag[ReportRequest]{number: 1_000_206})
+	statusLayout           = service(Tag[StatusRequest]{number: 1_000_207})
+	usageLayout            = service(Tag[UsageRequest]{number: 1_000_208})
 )
 
-// fixedService returns the layout of a call without arguments.
-func fixedService(own uint32, u serviceUnion) layout[None, Services] {
-	return inField(own, allServices(), u.field(), func(None) serviceUnion { return u }, func(serviceUnion) None { return None{} })
-}
-
-func allServices() layout[serviceUnion, Services] {
-	l := inTags(serviceTag, servicesTag)
-	l.readRequest = func(req kmsg.Request) (serviceUnion, bool, error) {
-		u, ok := serviceTag.Get(requestTags(req)) // a malformed field leaves an ordinary DescribeCluster
-		return u, ok, nil
-	}
+// service returns the layout of a call whose answer is Services.
+func service[Q any](request Tag[Q]) layout[Q, Services] {
+	l := inTags(request, servicesTag)
 	l.readAnswer = func(resp kmsg.Response) (Services, bool, error) {
 		answer, found, err := servicesTag.Read(responseTags(resp))
 		if answer.Forbidden {
@@ -90,7 +40,7 @@ type ListenerRequest struct {
 	Node     ids.NodeID `json:"node,omitempty"` // the id of the receiver
 }
 
-// Services is the answer to the calls of serviceUnion.
+// Services is the answer to several calls in DescribeCluster.
 type Services struct {
 	// Switched means that the connection has the other protocol after this response.
 	Switched bool `json:"switched,omitempty"`

@@ -187,7 +187,7 @@ func onceOffsets(list string) (out []int64) {
 func (c *onceCluster) checkWindow(ok func(extensions.ShareStats) bool) error {
 	req := kmsg.NewPtrDescribeShareGroupOffsetsRequest()
 	req.Groups = []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: onceGroup, Topics: []kmsg.DescribeShareGroupOffsetsRequestGroupTopic{}}}
-	extensions.StatsScopeTag.Ask(&req.UnknownTags)
+	extensions.AskStatsTag.Ask(&req.UnknownTags)
 	var list []extensions.ShareStats
 	resp, err := req.RequestWith(c.Ctx, c.Client.Broker(c.LeaderOf("jobs", 0)))
 	if err == nil {

@@ -153,7 +153,7 @@ func (c *orderCluster) awaitStats(ok func(extensions.ShareStats) bool) {
 	c.T.Helper()
 	req := kmsg.NewPtrDescribeShareGroupOffsetsRequest()
 	req.Groups = []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: c.group, Topics: []kmsg.DescribeShareGroupOffsetsRequestGroupTopic{}}}
-	extensions.StatsScopeTag.Ask(&req.UnknownTags)
+	extensions.AskStatsTag.Ask(&req.UnknownTags)
 	c.Await(func() error {
 		var list []extensions.ShareStats
 		resp, err := req.RequestWith(c.Ctx, c.Client.Broker(c.LeaderOf("jobs", 0)))

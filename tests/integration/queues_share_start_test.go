@@ -64,7 +64,7 @@ func (r *shareReader) leave() {
 func (r *shareReader) describe() (offsets []kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition, stats []extensions.ShareStats) {
 	req := kmsg.NewPtrDescribeShareGroupOffsetsRequest()
 	req.Groups = []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: "g"}}
-	extensions.StatsScopeTag.Ask(&req.UnknownTags)
+	extensions.AskStatsTag.Ask(&req.UnknownTags)
 	resp := ask[*kmsg.DescribeShareGroupOffsetsResponse](r.b, req)
 	resp.UnknownTags.Each(func(_ uint32, text []byte) { rig.Must(r.b.T, json.Unmarshal(text, &stats)) })
 	for _, t := range resp.Groups[0].Topics {

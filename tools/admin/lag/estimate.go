@@ -104,7 +104,7 @@ func (b *Backlog) history(ctx context.Context, cl *kgo.Client, of subject) (_ []
 	case err != nil:
 		whyFew = "The group's coordinator has not answered."
 	case !isKnown:
-		whyFew = "The group's coordinator is Apache Kafka or an older gregor, and records no lags. 'gregor console' measures the trend."
+		whyFew = "The group's coordinator is Apache Kafka, and records no lags. 'gregor console' measures the trend."
 	case len(samples) == 0 && of.members == 0:
 		whyFew = "The group has no members. Its coordinator needs to see it run for 30 s."
 	default:

@@ -147,7 +147,7 @@ func assumeFinal(ctx context.Context, cl *kgo.Client, names []string) (map[strin
 	topics, err := admin.DescribeTopicsWithOperations(ctx, cl, names)
 	out := map[string]extensions.DeletionOutcome{}
 	for _, name := range names {
-		text := "Assume that this cannot be undone: Apache Kafka keeps no deleted topics, and a controller with an earlier gregor does not say whether it does."
+		text := "Assume that this cannot be undone: Apache Kafka keeps no deleted topics."
 		if !topics.May(kmsg.ACLOperationDelete, name) {
 			text += " The user has no DELETE on the topic, so the deletion fails unless it has DELETE on the cluster."
 		}

@@ -108,7 +108,7 @@ func AskStats(ctx context.Context, broker kmsg.Requestor, names []string) ([]ext
 	for i := range req.Groups {
 		req.Groups[i].Topics = []kmsg.DescribeShareGroupOffsetsRequestGroupTopic{} // nil would ask for all offsets
 	}
-	extensions.StatsScopeTag.Set(&req.UnknownTags, "counters") // the last release needs it for those with OnlyCounters
+	extensions.AskStatsTag.Ask(&req.UnknownTags)
 	resp, err := req.RequestWith(ctx, broker)
 	if err != nil {
 		return nil, err

@@ -42,16 +42,14 @@ func AskSupport(ctx context.Context, cl *kgo.Client, group string) (s Support, _
 	if err != nil {
 		return s, err
 	}
-	lacks := func(c extensions.Capability[extensions.Peer]) bool {
-		return slices.ContainsFunc(versions, func(v *kmsg.ApiVersionsResponse) bool {
-			return !extensions.Supports(extensions.PeerOf(v), c)
-		})
-	}
+	hasApacheKafka := slices.ContainsFunc(versions, func(v *kmsg.ApiVersionsResponse) bool {
+		return !extensions.Supports(extensions.PeerOf(v), extensions.GregorPeer)
+	})
 	broker := cl.Broker(int(nodes[0]))
 	order := prop.GregorShareOrder.Name()
 	of := config.Resource{Kind: kmsg.ConfigResourceTypeGroupConfig, Name: group}
 	err = config.Validate(ctx, broker, of, map[string]string{order: Defaults[order]}) // the controller also knows the stopped brokers
-	s.LacksOptions = lacks(extensions.GregorPeer) || errors.Is(err, kerr.InvalidConfig)
+	s.LacksOptions = hasApacheKafka || errors.Is(err, kerr.InvalidConfig)
 	s.LacksLetters = s.LacksOptions && !slices.ContainsFunc(versions[0].FinalizedFeatures,
 		func(f kmsg.ApiVersionsResponseFinalizedFeature) bool {
 			return f.Name == "share.version" && f.MaxVersionLevel >= letterShareVersion
@@ -61,7 +59,7 @@ func AskSupport(ctx context.Context, cl *kgo.Client, group string) (s Support, _
 		return s, fmt.Errorf("the settings of the brokers: %w", err)
 	}
 	prefix, isSet := values[prop.ErrorsDeadletterqueueTopicNamePrefix.Name()] // brokers show this key only if it is set
-	if !isSet && (s.LacksOptions || lacks(extensions.AnyLetterTopic)) {
+	if !isSet && s.LacksOptions {
 		prefix, s.IsPrefixAssumed = configs.KafkaLetterPrefix, err != nil
 	}
 	s.LetterPrefix = prefix
@@ -80,7 +78,7 @@ func askVersions(ctx context.Context, cl *kgo.Client) (nodes []int32, answers []
 	var requests errgroup.Group
 	for i, b := range cluster.Brokers {
 		requests.Go(func() error {
-			resp, err := admin.Versions(ctx, cl.Broker(int(b.NodeID)), extensions.GregorPeer, extensions.AnyLetterTopic)
+			resp, err := admin.Versions(ctx, cl.Broker(int(b.NodeID)), extensions.GregorPeer)
 			if err == nil {
 				all[i] = resp
 			}

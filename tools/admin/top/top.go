@@ -40,7 +40,7 @@ func Ask(ctx context.Context, broker kmsg.Requestor, wanted extensions.UsageRequ
 func AskOwn(ctx context.Context, broker kmsg.Requestor, wanted extensions.UsageRequest) ([]extensions.UsagePeriod, error) {
 	periods, isKnown, err := extensions.GetOwnUsage.Send(ctx, broker.Request, wanted)
 	if err == nil && !isKnown {
-		return nil, fmt.Errorf("%w or an older gregor", ErrNotCounted)
+		return nil, ErrNotCounted
 	}
 	return periods, err
 }

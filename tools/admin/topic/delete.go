@@ -67,7 +67,7 @@ func DeleteByID(ctx context.Context, cl *kgo.Client, id ids.TopicID) error {
 	return sendDeletion(ctx, cl, kmsg.DeleteTopicsRequestTopic{TopicID: id}, kmsg.Tags{})
 }
 
-// DeleteIfKept is DeleteByID, but the controller rejects it if the topic could not return. Earlier releases do not check that.
+// DeleteIfKept is DeleteByID, but the controller rejects it if the topic could not return.
 func DeleteIfKept(ctx context.Context, cl *kgo.Client, id ids.TopicID) error {
 	var tags kmsg.Tags
 	extensions.MustKeepTag.Set(&tags)

@@ -74,7 +74,6 @@ check_scrape_token() {
 chart() {
   local list flags=(--cluster-id="$CLUSTER_ID")
   for list in brokers voters; do flags+=("--$list=$(ids $list | paste -sd,)"); done
-  flags+=("--possible-voters=$(ids voters | paste -sd,)") # only the image of the last release needs it
   gregor chart "$@" "${flags[@]}"
 }
 
