@@ -58,8 +58,7 @@ func (u *lastUses) start() {
 	if self := u.img.Cluster.Broker(u.n.cfg.ID); self != nil {
 		u.epoch = self.Epoch
 	}
-	run := lastuse.Run{Broker: u.n.cfg.ID, Epoch: u.epoch, PreviousEpoch: u.n.broker.PreviousEpoch()}
-	u.table = lastuse.Start(run, saved, u.img)
+	u.table = lastuse.Start(u.n.cfg.ID, u.n.broker.PreviousEpoch(), saved, u.img)
 	u.advanced = time.Now()
 }
 

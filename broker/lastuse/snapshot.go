@@ -7,11 +7,13 @@ import (
 	"fmt"
 	"hash/crc32"
 	"slices"
+
+	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
-const version = 1
+const version = 2
 
-// notFinal equals no Run.PreviousEpoch.
+// notFinal equals no epoch of a previous run.
 const notFinal = -2
 
 // Snapshot is a copy of a table. Its file has the JSON of the snapshot, and then the CRC-32 of that in four bytes.
@@ -26,12 +28,12 @@ type Snapshot struct {
 // HasChanged reports whether the table has uses or replicas that the last snapshot lacks.
 func (t *Table) HasChanged() bool { return t.changed }
 
-// Snapshot returns a copy that shares no memory with the table. Its topics have no order.
+// Snapshot returns a copy that later changes of the table do not affect. Its topics have no order.
 func (t *Table) Snapshot() *Snapshot {
 	s := &Snapshot{Version: version, FinalEpoch: notFinal, state: t.state}
 	for _, known := range t.topics {
 		clone := *known
-		clone.Hosts, clone.Clients = slices.Clone(known.Hosts), slices.Clone(known.Clients)
+		clone.Clients = slices.Clone(known.Clients)
 		s.Topics = append(s.Topics, clone)
 	}
 	t.changed = false
@@ -54,8 +56,43 @@ func Decode(data []byte) (*Snapshot, error) {
 	if err := json.Unmarshal(data[:end], s); err != nil {
 		return nil, err
 	}
+	if s.Version == 1 {
+		return upgradeV1(s, data[:end])
+	}
 	if s.Version != version {
 		return nil, fmt.Errorf("the version %d is unknown", s.Version)
+	}
+	return s, nil
+}
+
+// upgradeV1 completes a snapshot that was read from the JSON of version 1. That version has one time for the broker's
+// last gap, and lists each topic's present and former brokers.
+func upgradeV1(s *Snapshot, text []byte) (*Snapshot, error) {
+	var old struct {
+		ObservedAt int64
+		Topics     []struct {
+			KnownAt int64
+			Hosts   []struct {
+				Broker ids.NodeID
+				From   ids.Offset // NoOffset unless the broker has seen the replica appear
+				LeftAt int64
+			}
+		}
+	}
+	if err := json.Unmarshal(text, &old); err != nil {
+		return nil, err
+	}
+	for i, stored := range old.Topics {
+		t := &s.Topics[i]
+		t.ObservedAt = max(old.ObservedAt, stored.KnownAt)
+		for _, h := range stored.Hosts {
+			t.ObservedAt = max(t.ObservedAt, h.LeftAt)
+			if h.LeftAt == never {
+				t.Brokers = append(t.Brokers, h.Broker)
+			}
+		}
+		slices.Sort(t.Brokers)
+		t.IsWhole = t.ObservedAt == stored.KnownAt && len(stored.Hosts) > 0 && stored.Hosts[0].From != ids.NoOffset
 	}
 	return s, nil
 }

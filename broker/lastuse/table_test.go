@@ -1,9 +1,12 @@
 package lastuse
 
 import (
+	"encoding/binary"
 	"fmt"
+	"hash/crc32"
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/gregorbroker/gregor/controller/image"
@@ -23,7 +26,7 @@ type world struct {
 
 func newWorld(t testing.TB) *world {
 	w := &world{t: t, img: image.NewDelta(image.Empty()).Apply(image.Provenance{Last: ids.OffsetAndEpoch{Offset: 10}})}
-	w.Table = Start(Run{Broker: 1, Epoch: 5, PreviousEpoch: -1}, nil, w.img)
+	w.Table = Start(1, -1, nil, w.img)
 	w.replay(&records.TopicRecord{Name: "orders", TopicID: orders}, &records.PartitionRecord{TopicID: orders, Replicas: []ids.NodeID{1, 2}})
 	return w
 }
@@ -51,13 +54,12 @@ func (w *world) orders() extensions.TopicUses { return w.Report([]ids.TopicID{or
 func TestOnlyTheLastSnapshotOfThePreviousRunLeavesNoGap(t *testing.T) {
 	for name, c := range map[string]struct {
 		final, previous, wantObserved int64
-		wantFrom                      ids.Offset
 	}{
-		"clean stop":                        {5, 5, 1000, 5},
-		"crash":                             {notFinal, -1, 0, 99},
-		"the last save has failed":          {notFinal, 5, 0, 99},
-		"the next run has crashed early":    {5, -1, 0, 99},
-		"other software has run in between": {5, 50, 0, 99},
+		"clean stop":                        {5, 5, 1000},
+		"crash":                             {notFinal, -1, 0},
+		"the last save has failed":          {notFinal, 5, 0},
+		"the next run has crashed early":    {5, -1, 0},
+		"other software has run in between": {5, 50, 0},
 	} {
 		w := newWorld(t)
 		w.Advance(1000)
@@ -68,36 +70,69 @@ func TestOnlyTheLastSnapshotOfThePreviousRunLeavesNoGap(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		w.Table = Start(Run{Broker: 1, Epoch: 99, PreviousEpoch: c.previous}, saved, w.img)
-		if got := w.Report(nil); got.ObservedMs != c.wantObserved || got.ObservedFrom != c.wantFrom {
-			t.Errorf("%s: %+v", name, got)
-		}
+		w.Table = Start(1, c.previous, saved, w.img)
+		want.ObservedMs, want.IsWhole = c.wantObserved, c.wantObserved > 0
 		if got := w.orders(); !reflect.DeepEqual(got, want) || got.QuietMs != 300 {
 			t.Errorf("%s: the topic is %+v, want %+v", name, got, want)
 		}
 	}
 }
 
-func TestFormerReplicasAreRemembered(t *testing.T) {
+func TestObservationBeginsAgainWhenTheBrokersChange(t *testing.T) {
 	w := newWorld(t)
-	w.moveTo(2, 3)
+	want := func(step string, observedMs int64, isWhole bool, brokers ...ids.NodeID) {
+		t.Helper()
+		if got := w.orders(); got.ObservedMs != observedMs || got.IsWhole != isWhole || !slices.Equal(got.Brokers, brokers) {
+			t.Errorf("%s: %+v", step, got)
+		}
+	}
 	w.Advance(100)
+	w.moveTo(2, 1)
+	want("another order", 100, true, 1, 2)
+	w.moveTo(1, 2, 3)
+	w.Advance(50)
+	want("an added broker", 50, false, 1, 2, 3)
 	saved := w.Snapshot()
-	w.moveTo(3, 4) // while the broker is down
-	w.Table = Start(Run{Broker: 1}, saved, w.img)
+	saved.FinalEpoch = 5
+	w.moveTo(1, 3)
+	w.Table = Start(1, 5, saved, w.img)
 	w.Advance(10)
-	want := []extensions.TopicHost{{Broker: 1, From: 10, LeftMs: 110}, {Broker: 2, From: 10, LeftMs: 10},
-		{Broker: 3, From: 20, LeftMs: never}, {Broker: 4, From: 30, LeftMs: never}}
-	if got := w.orders().Hosts; !slices.Equal(got, want) {
-		t.Errorf("got %v, want %v", got, want)
-	}
-	w.Table = Start(Run{Broker: 3}, nil, w.img)
-	if got := w.orders().Hosts; got[0].From != ids.NoOffset {
-		t.Errorf("a broker without a file knows when the replicas were added: %v", got)
-	}
+	want("a broker that has left while this one was stopped", 10, false, 1, 3)
+	w.Table = Start(3, 5, nil, w.img)
+	want("a broker without a file", 0, false, 1, 3)
 	w.replay(&records.RemoveTopicRecord{TopicID: orders})
 	if w.DropGone(w.img); len(w.Snapshot().Topics) > 0 {
 		t.Error("a deleted topic is kept")
+	}
+}
+
+func TestFileOfVersion1KeepsItsUsesAndItsObservation(t *testing.T) {
+	const present = `{"broker":2,"from":10,"leftAt":-1},{"broker":1,"from":10,"leftAt":-1}`
+	for name, c := range map[string]struct {
+		gapAt      int64
+		hosts      string
+		observedMs int64
+		isWhole    bool
+	}{
+		"complete":      {50, present, 900, true},
+		"crash":         {400, present, 600, false},
+		"former broker": {50, present + `,{"broker":3,"from":10,"leftAt":700}`, 300, false},
+		"added replica": {50, strings.ReplaceAll(present, `"from":10`, `"from":-1`), 900, false},
+	} {
+		data := fmt.Appendf(nil, `{"version":1,"finalEpoch":5,"clockMs":1000,"offset":20,"observedAt":%d,"observedFrom":5,"topics":[`+
+			`{"id":[1,0,0,0,0,0,0,0,0,0,0,0,0,0,0,0],"knownAt":100,"usedAt":800,"hosts":[%s],`+
+			`"clients":[{"user":"shop","clientId":"c","written":7}]}]}`, c.gapAt, c.hosts)
+		saved, err := Decode(binary.BigEndian.AppendUint32(data, crc32.ChecksumIEEE(data)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		w := newWorld(t)
+		w.Table = Start(1, 5, saved, w.img)
+		want := extensions.TopicUses{ID: orders, ObservedMs: c.observedMs, IsWhole: c.isWhole, Brokers: []ids.NodeID{1, 2}, QuietMs: 200,
+			Clients: []extensions.ClientUse{{User: "shop", ClientID: "c", Written: 7}}}
+		if got := w.orders(); !reflect.DeepEqual(got, want) {
+			t.Errorf("%s: got %+v, want %+v", name, got, want)
+		}
 	}
 }
 
@@ -122,7 +157,7 @@ func TestInventedClientIDsReplaceOnlyEachOther(t *testing.T) {
 	for i := range int64(200) {
 		if i == 100 {
 			saved, _ := Decode(w.Snapshot().Encode())
-			w.Table = Start(Run{Broker: 1}, saved, w.img)
+			w.Table = Start(1, -1, saved, w.img)
 		}
 		w.Record(orders, extensions.ClientUse{User: "shop", ClientID: fmt.Sprint("producer-", i), Written: 1000 + i}, 0)
 	}

@@ -19,9 +19,8 @@ const Never = -1
 // Times are ms since 1970, and are only for display. Ages are ms in which the broker has run, so no clock can change them.
 type LastUses struct {
 	Time int64 `json:"time"`
-	// ObservedMs is the age of the last gap, in which the broker may have served clients that it does not remember.
-	ObservedMs int64 `json:"observedMs"`
-	// ObservedFrom is the offset of the broker's first registration after that gap.
+	// ObservedFrom is always the highest offset. Only the commands of the last release read it: they would take 0 for a
+	// broker that has never missed a use.
 	ObservedFrom ids.Offset `json:"observedFrom"`
 	// Topics lacks those of which the broker never had a replica.
 	Topics []TopicUses `json:"topics"`
@@ -30,23 +29,17 @@ type LastUses struct {
 // TopicUses is the part of LastUses about one topic.
 type TopicUses struct {
 	ID ids.TopicID `json:"id"`
-	// KnownMs is the age of the broker's first replica of the topic. Hosts covers this time.
-	KnownMs int64       `json:"knownMs"`
-	Hosts   []TopicHost `json:"hosts"`
+	// ObservedMs is the time before now in which the topic has been on the same Brokers, and this broker has missed no use.
+	ObservedMs int64 `json:"observedMs"`
+	// IsWhole means that this time began with the topic's creation.
+	IsWhole bool `json:"whole,omitempty"`
+	// Brokers are the brokers that have replicas of the topic, in ascending order.
+	Brokers []ids.NodeID `json:"brokers"`
 	// QuietMs is the age of the last use that counts, or Never.
 	QuietMs int64       `json:"quietMs"`
 	Clients []ClientUse `json:"clients,omitempty"`
 	// Hidden is the number of clients whose names the asking user may not see. Their times are in the entry "other".
 	Hidden int `json:"hidden,omitempty"`
-}
-
-// TopicHost is a broker that has or had a replica of a topic, and so may have served its clients.
-type TopicHost struct {
-	Broker ids.NodeID `json:"broker"`
-	// From is an offset of the metadata at which the broker had no replica yet, or NoOffset.
-	From ids.Offset `json:"from"`
-	// LeftMs is the age of the removal of its last replica, or Never.
-	LeftMs int64 `json:"leftMs"`
 }
 
 // ClientUse has the times of a client's last write and read, or 0.

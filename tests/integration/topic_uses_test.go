@@ -66,7 +66,8 @@ func TestUsesOfATopicSurviveARestartAFailoverAndACrash(t *testing.T) {
 		s.PowerOff(1)
 		s.Restart(1)
 		s.Must(s.WaitInSync(s.Ctx))
-		s.wantUnused("5m", "idle", 0, `Cannot judge 1 topic \(t\): broker 1 has no record`)
+		s.wantUnused("5m", "idle", 0, `Cannot judge 1 topic \(t\): the brokers have not observed`)
+		s.topic("delete t --dry-run", 0, `Clients may be missing: a crash`)
 		s.PowerOff(2) // it has saved only in the background
 		s.Restart(2)
 		s.Must(s.WaitInSync(s.Ctx))
@@ -117,11 +118,11 @@ func TestUnusedWaitsForTheRecordsOfLostDisksAndBrokers(t *testing.T) {
 		_, err := s.Admin.AlterPartitionAssignments(s.Ctx, kadm.AlterPartitionAssignmentsReq{"moved": {0: {1}}})
 		s.Must(err)
 		time.Sleep(5 * time.Second)
-		s.wantUnused("30s", "moved wiped", 0, nothingElse)
+		s.wantUnused("30s", "wiped", 0, `Cannot judge 1 topic \(moved\): the brokers have not observed`)
 		s.Stop(2, 3)
 		s.Must(s.WipeDisk(rig.Disk{Node: 2}))
 		s.Restart(2)
-		s.wantUnused("30s", "", 0, `Cannot judge 1 topic \(moved\): broker 3 is down or was removed.*\(wiped\): broker 2 has no record`)
+		s.wantUnused("30s", "", 0, `Cannot judge 2 topics \(moved, wiped\): the brokers have not observed`)
 		time.Sleep(31 * time.Second)
 		s.wantUnused("30s", "moved wiped", 0, nothingElse)
 	})
@@ -146,7 +147,7 @@ func TestUnusedDistrustsADiskFromASnapshot(t *testing.T) {
 		s.Must(os.RemoveAll(folders[0]))
 		s.Must(os.CopyFS(folders[0], os.DirFS(snapshot)))
 		s.Restart(2)
-		s.wantUnused("30s", "", 0, `Cannot judge 1 topic \(t\): broker 2 has no record`)
+		s.wantUnused("30s", "", 0, `Cannot judge 1 topic \(t\): the brokers have not observed`)
 	})
 }
 

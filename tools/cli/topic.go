@@ -36,9 +36,9 @@ It leaves out what is needed even without clients: internal topics, _schemas, th
 dead-letter topics of queues, closed copies, and the changelogs of streams applications whose group
 exists. A group counts only if you may describe it, but the reads of all users count.
 
-It says which topics it cannot judge: those that are younger, and
-those with a replica on a broker that has crashed, lost its disk, been removed, or run Apache Kafka
-or an earlier release in that time. It exits with 1 if a broker does not report its clients.`
+It lists only topics that the brokers have observed for that time, and names the others. The
+observation begins at a topic's creation, and again when its set of brokers changes, or one of them
+crashes or loses its disk. It exits with 1 if a broker of a topic does not report its clients.`
 
 // TopicCommand returns gregor topic.
 func TopicCommand() *cobra.Command { return TopicCommandWith(nil) }

@@ -34,7 +34,7 @@ type Activity struct {
 
 	now      time.Time     // on the brokers' clocks
 	quiet    time.Duration // since the last use that counts, or forever
-	coverage coverage
+	observed observation
 	roles    []extensions.TopicRole
 }
 
@@ -88,7 +88,7 @@ func ReadClients(ctx context.Context, cl *kgo.Client, topics []topic.Topic) []Ac
 }
 
 // Incomplete returns an error if a broker of the topic has not reported its clients.
-func (a *Activity) Incomplete() error { return a.coverage.failure }
+func (a *Activity) Incomplete() error { return a.observed.failure }
 
 // Quiet returns the time since the last use that counts. It is very long if none is known.
 func (a *Activity) Quiet() time.Duration { return a.quiet }

@@ -25,7 +25,7 @@ const forever = time.Duration(math.MaxInt64)
 const topicsPerCall = 2000
 
 var (
-	errNotRecorded = errors.New("does not record uses, because it is Apache Kafka or an earlier release")
+	errNotRecorded = errors.New("does not record uses, because it is Apache Kafka")
 	errGone        = errors.New("is down or was removed")
 	errSilent      = errors.New("does not answer")
 )
@@ -96,7 +96,7 @@ func (all answers) of(broker ids.NodeID) answer {
 
 // merge returns the activity of a topic, without its groups.
 func (all answers) merge(id ids.TopicID, t topic.Topic) Activity {
-	out := Activity{Groups: []Group{}, Clients: []Client{}, quiet: forever, coverage: all.coverageOf(id, t)}
+	out := Activity{Groups: []Group{}, Clients: []Client{}, quiet: forever, observed: all.observationOf(id, t)}
 	type name struct{ user, clientID string }
 	var merged []extensions.ClientUse
 	var roles []extensions.TopicRole
@@ -130,9 +130,12 @@ func (all answers) merge(id ids.TopicID, t topic.Topic) Activity {
 		out.Clients = append(out.Clients, Client{use.User, use.ClientID, timeOf(use.Written), timeOf(use.Read)})
 	}
 	out.Roles, out.roles = describeRoles(roles), roles
-	out.ObservedSeconds = int64(out.coverage.observed / time.Second)
-	if reason := out.coverage.reason; reason != reasonYoung && out.coverage.observed < lately {
-		out.Unknown = append(out.Unknown, fmt.Sprintf("Clients may be missing: %s.", reason))
+	out.ObservedSeconds = int64(out.observed.length / time.Second)
+	if o := out.observed; o.failure != nil {
+		out.Unknown = append(out.Unknown, fmt.Sprintf("Clients may be missing: %v.", o.failure))
+	} else if o.hasGap && o.length < lately {
+		out.Unknown = append(out.Unknown, fmt.Sprintf(
+			"Clients may be missing: a crash, an upgrade, a new disk or a reassignment limits the brokers' record to %s.", Rounded(o.length)))
 	}
 	return out
 }

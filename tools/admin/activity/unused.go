@@ -86,12 +86,14 @@ func (s *search) giveUp(u *Unused, reason string, observed time.Duration, failur
 
 func (s *search) dropUnobserved() {
 	s.drop(func(u *Unused) bool {
-		c := u.coverage
-		if c.observed < s.period {
-			s.giveUp(u, c.reason, c.observed, c.failure)
+		o := u.observed
+		if o.failure != nil {
+			s.giveUp(u, o.failure.Error(), 0, o.failure)
+		} else if o.length < s.period {
+			s.giveUp(u, "the brokers have not observed them for that long", o.length, nil)
 		}
 		u.Unknown = nil // it concerns an earlier time
-		return c.observed < s.period
+		return o.length < s.period
 	})
 }
 
@@ -110,7 +112,7 @@ func (s *search) dropActiveGroups(ctx context.Context, cl *kgo.Client) {
 		if len(Active(u.Groups)) > 0 || len(streams.rolesOf(u.Topic.Topic)) > 0 {
 			return true
 		}
-		isOnlyDoubt := err != nil && u.coverage.observed >= s.period
+		isOnlyDoubt := err != nil && u.observed.length >= s.period
 		if isOnlyDoubt {
 			s.giveUp(u, "some groups cannot be read", 0, err)
 		}
