@@ -3,8 +3,6 @@ package groupcoord
 import (
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/gregorbroker/gregor/groupcoord/offsets"
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -97,19 +95,4 @@ func (k *offsetKeeper) restores(group string) bool {
 		}
 	}
 	return false
-}
-
-// hidesAll reports whether each of these topics is deleted, is not created again, and has kept offsets of the group.
-func (k *offsetKeeper) hidesAll(group string, topics []kmsg.OffsetFetchRequestGroupTopic) bool {
-	exists := func(t kmsg.OffsetFetchRequestGroupTopic) bool { return !ids.TopicID(t.TopicID).IsZero() }
-	if len(topics) == 0 || slices.ContainsFunc(topics, exists) {
-		return false
-	}
-	hidden := map[string]bool{}
-	for id := range k.store.KeptTopicsOf(group) {
-		if name, waits := k.topics.NameOfDeleted(id); waits {
-			hidden[name] = true
-		}
-	}
-	return !slices.ContainsFunc(topics, func(t kmsg.OffsetFetchRequestGroupTopic) bool { return !hidden[t.Topic] })
 }

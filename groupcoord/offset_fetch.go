@@ -121,16 +121,6 @@ func (sh *shard) fetchOffsets(g *kmsg.OffsetFetchRequestGroup, req *kmsg.OffsetF
 	if sh.keeper.restores(g.Group) || sh.newPartitions.awaitsMetadata(known, image, now) {
 		return fetchFailed(g, req.Version, kerr.CoordinatorLoadInProgress.Code), firstOffsets{}
 	}
-	// A consumer that assigns partitions itself never asks again, and would start by auto.offset.reset after an undeletion.
-	// A client waits for all partitions of its request, so one with another topic gets an answer.
-	if req.RequireStable && (committed == nil || committed.IsEmpty()) && sh.keeper.hidesAll(g.Group, known.Topics) {
-		out := kmsg.NewOffsetFetchResponseGroup()
-		out.Group, out.Topics = g.Group, unknown
-		for i := range known.Topics {
-			out.Topics = append(out.Topics, refuseFetch(&known.Topics[i], kerr.UnstableOffsetCommit.Code))
-		}
-		return out, firstOffsets{}
-	}
 	out := sh.offsets.Fetch(known, committed != nil, req.RequireStable)
 	if known.Topics == nil {
 		sh.newPartitions.addTo(&out, image, req.RequireStable)

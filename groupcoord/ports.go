@@ -30,8 +30,6 @@ type Topics interface {
 	FirstEpoch(ids.TopicPartition) ids.LeaderEpoch
 	// Find returns the name of the topic with this id, or reports whether it is deleted and can return.
 	Find(id ids.TopicID) (name string, waits bool)
-	// NameOfDeleted returns the name that a topic had at its deletion; false unless it can return.
-	NameOfDeleted(id ids.TopicID) (string, bool)
 	// Deleted returns the topics that can return, and those that have returned under another name, with their former names.
 	Deleted() []DeletedTopic
 }

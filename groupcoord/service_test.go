@@ -49,9 +49,8 @@ func (c catalog) LeaderEpoch(ids.TopicPartition) ids.LeaderEpoch { return ids.No
 
 func (c catalog) FirstEpoch(ids.TopicPartition) ids.LeaderEpoch { return 0 }
 
-func (c catalog) MirrorSource(string) string               { return "" }
-func (c catalog) Deleted() []DeletedTopic                  { return nil }
-func (c catalog) NameOfDeleted(ids.TopicID) (string, bool) { return "", false }
+func (c catalog) MirrorSource(string) string { return "" }
+func (c catalog) Deleted() []DeletedTopic    { return nil }
 func (c catalog) Find(id ids.TopicID) (string, bool) {
 	name, _ := c.NameOf(id)
 	return name, false

@@ -250,14 +250,6 @@ func (t topics) Find(id ids.TopicID) (name string, waits bool) {
 	return "", img.Deleted(id) != nil
 }
 
-// NameOfDeleted implements groupcoord.Topics.
-func (t topics) NameOfDeleted(id ids.TopicID) (string, bool) {
-	if x := t.image().Deleted(id); x != nil {
-		return x.Name, true
-	}
-	return "", false
-}
-
 // Deleted implements groupcoord.Topics.
 func (t topics) Deleted() (list []groupcoord.DeletedTopic) {
 	img := t.image()

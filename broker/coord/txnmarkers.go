@@ -53,7 +53,7 @@ type markerWriter struct {
 // WriteMarkers implements txn.MarkerWriter.
 func (w *markerWriter) WriteMarkers(m *txnstate.Markers, epoch ids.LeaderEpoch, active func() bool, acknowledge, done func()) (unmarked func() []ids.TopicPartition) {
 	t := &markerTask{w: w, id: m.TransactionalID, active: active, done: done, left: len(m.Partitions), began: time.Now(),
-		partitions: m.Partitions, marked: make([]bool, len(m.Partitions)),
+		startedAt: m.StartedAt, partitions: m.Partitions, marked: make([]bool, len(m.Partitions)),
 		marker: runtime.Marker{ProducerID: m.Producer.ID, ProducerEpoch: m.Producer.Epoch, CoordinatorEpoch: int32(epoch), Commit: m.Commit, TransactionVersion: m.Version}}
 	t.response = newEndResponse(w.image(), m.Partitions, acknowledge)
 	t.warning = time.AfterFunc(extensions.LongMarkerWait, t.warnIfLate) // an attempt may wait for replicas without failing
@@ -73,13 +73,15 @@ type markerTask struct {
 	response *endResponse
 
 	partitions []ids.TopicPartition // sorted
+	startedAt  int64                // see txnstate.Markers
 	began      time.Time
 	warning    *time.Timer
 	failure    atomic.Pointer[error] // of the latest attempt that has failed
 
-	mu     sync.Mutex // guards the fields below
-	marked []bool     // marked[i] is true when partitions[i] has its marker
-	left   int        // partitions without their marker
+	mu      sync.Mutex           // guards the fields below
+	marked  []bool               // marked[i] is true when partitions[i] has its marker
+	left    int                  // partitions without their marker, including the renamed ones
+	renamed []ids.TopicPartition // see withRenamed
 }
 
 // send writes the marker to the partitions. It does not block, because the coordinator's goroutine calls it. Partitions
@@ -96,11 +98,11 @@ func (t *markerTask) send(partitions []ids.TopicPartition, attempt int) {
 		return
 	}
 	byLeader := map[ids.NodeID][]ids.TopicPartition{}
-	for _, tp := range partitions {
+	for _, tp := range t.withRenamed(img, partitions) {
 		if p := img.Topics.Partition(tp); p != nil {
 			byLeader[p.Leader] = append(byLeader[p.Leader], tp)
 		} else {
-			t.finish(tp, nil) // the topic was deleted
+			t.finish(tp, nil) // the topic was deleted or renamed
 		}
 	}
 	for node, list := range byLeader {
@@ -116,6 +118,39 @@ func (t *markerTask) send(partitions []ids.TopicPartition, attempt int) {
 			}
 		}
 	}
+}
+
+// renameSlackMs allows for the difference between the clocks of the nodes, and for the time until they apply a rename.
+const renameSlackMs = 10_000
+
+// withRenamed adds the partitions that have had one of these names during the transaction, each only once in a task. The
+// old name gets its marker too, because another topic may have it by now. A marker without a transaction has no effect.
+func (t *markerTask) withRenamed(img *image.Image, partitions []ids.TopicPartition) []ids.TopicPartition {
+	all := slices.Clip(partitions)
+	for _, tp := range partitions {
+		for _, r := range img.FormerName(tp.Topic).Renames {
+			topic := img.Topics.ByID(r.ID)
+			if topic == nil || r.At+renameSlackMs < t.startedAt {
+				continue
+			}
+			if now := (ids.TopicPartition{Topic: topic.Name, Partition: tp.Partition}); t.addRenamed(now) {
+				all = append(all, now)
+			}
+		}
+	}
+	return all
+}
+
+// addRenamed reports whether the partition is new to the task.
+func (t *markerTask) addRenamed(tp ids.TopicPartition) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if slices.Contains(t.partitions, tp) || slices.Contains(t.renamed, tp) {
+		return false
+	}
+	t.renamed = append(t.renamed, tp)
+	t.left++
+	return true
 }
 
 // isReplaced reports whether img has taken the transaction from this broker. A hung disk can delay the end of this

@@ -78,7 +78,7 @@ func (t *Table) Apply(d *image.Delta, img *image.Image) {
 	if topics := d.Topics(); topics != nil {
 		for _, c := range topics.Changed {
 			if slices.ContainsFunc(c.Partitions, changesReplicas) {
-				isNew := c.Old == nil && d.Base().Deleted(c.New.ID) == nil
+				isNew := c.Old == nil && img.Returned(c.New.ID) == nil
 				t.updateBrokers(c.New, isNew)
 			}
 		}

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync/atomic"
@@ -296,6 +297,9 @@ func (m *Manager) openLog(p *Partition) (*partlog.Log, ids.DirectoryID, error) {
 		dir = d // nil if the operator removed the directory: an empty log is created in another directory
 	}
 	log, in, err := m.opts.Logs.OpenPartition(p.TP(), p.topic.id, dir, p.topic.settings().Log)
+	if errors.Is(err, logdir.ErrMayBeRenamed) {
+		return nil, id, errAwaitsMetadata
+	}
 	if err != nil {
 		return nil, id, fmt.Errorf("%w: %w", ErrOffline, err)
 	}

@@ -24,7 +24,7 @@ type DeletedTopics struct{ m *Manager }
 
 func (x DeletedTopics) status(key ids.TopicIDPartition) retired.Status {
 	img := x.m.Image()
-	s := retired.Status{Metadata: img.Provenance.Last}
+	s := retired.Status{Metadata: img.Provenance.Last, Starting: !x.m.hasCaughtUp()}
 	if t := img.Deleted(key.Topic); t != nil {
 		s.State, s.Before, s.DeletedAt = retired.CanReturn, t.LeaderEpoch, t.At
 		return s
@@ -68,7 +68,8 @@ func (x DeletedTopics) findShadowed(img *image.Image) {
 	}
 	var list []*Partition
 	for p := range x.m.Each {
-		if names[p.topic.name] && x.m.opts.Logs.FoundDir(p.TP()) != nil {
+		hadOtherTopic := names[p.topic.name] || img.FirstLeaderEpoch(p.topic.name) > 0 // it may have been renamed twice
+		if hadOtherTopic && x.m.opts.Logs.FoundDir(p.TP()) != nil {
 			list = append(list, p)
 		}
 	}

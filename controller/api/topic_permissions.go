@@ -37,11 +37,12 @@ func createTopicsPermission(r *request) *decide.Error {
 	req := r.body.(*kmsg.CreateTopicsRequest)
 	for i := range req.Topics {
 		tags := &req.Topics[i].UnknownTags
-		if extensions.UndeleteTag.In(tags) || extensions.RestoreTag.In(tags) { // a chosen id gives access to the records of a former topic
+		choosesID := extensions.UndeleteTag.In(tags) || extensions.RestoreTag.In(tags) || extensions.RenameTag.In(tags)
+		if choosesID { // the ACLs of the name then give access to the records of another topic
 			if err := onCluster(kmsg.ACLOperationAlter)(r); err != nil {
 				return err
 			}
-			r.mayDelete = r.allowsDelete // see extensions.Undeletion.Replaces
+			r.mayDelete = r.allowsDelete // for the topic that loses its name
 			break
 		}
 	}

@@ -22,7 +22,10 @@ func CreateTopics(e *Env, req *kmsg.CreateTopicsRequest) (Decision, error) {
 	d := Decision{Atomic: true, Reply: resp}
 	// Among other topics, one that should return is refused because it has no partitions.
 	if len(req.Topics) == 1 && extensions.UndeleteTag.In(&req.Topics[0].UnknownTags) {
-		return e.deleted().undelete(req), nil
+		return decideOne(req, e.deleted().undeleteTopic), nil
+	}
+	if len(req.Topics) == 1 && extensions.RenameTag.In(&req.Topics[0].UnknownTags) {
+		return decideOne(req, e.deleted().renameTopic), nil
 	}
 	topics, duplicates := splitDuplicates(req.Topics, func(t *kmsg.CreateTopicsRequestTopic) string { return t.Topic })
 	if err := e.checkTotal(topics); err != nil {

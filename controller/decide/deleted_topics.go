@@ -32,6 +32,23 @@ func (e *Env) deleted() deletedTopics { return deletedTopics{e} }
 func (e deletedTopics) keepDeleted(d *Decision, t *image.Topic, purge bool) bool {
 	keepMs := min(e.undeleteMs(), math.MaxInt64/2)
 	keeps := keepMs > 0 && !purge && !image.IsInternalTopic(t.Name) && t.Name != ids.RemoteMetadataTopic && len(t.Partitions) <= maxReturningPartitions
+	for _, p := range t.Partitions {
+		for _, id := range p.Replicas {
+			b := e.Image.Cluster.Broker(id)
+			keeps = keeps && (b == nil || extensions.Supports(b.Registration(), extensions.Gregor))
+		}
+	}
+	var values map[string]string
+	if keeps {
+		kept, partitions := e.describeDeleted(t, keepMs)
+		values = kept.Values(image.DeletedKey, e.Image.Configs.Topic(t.Name), partitions)
+	}
+	e.setDeleted(d, t.ID, values)
+	return keeps
+}
+
+// describeDeleted returns the description of a topic that is removed now.
+func (e deletedTopics) describeDeleted(t *image.Topic, keepMs int64) (image.DeletedTopic, []image.DeletedPartition) {
 	kept := image.DeletedTopic{Name: t.Name, At: e.Wall, Until: e.Wall + keepMs, Partitions: len(t.Partitions), LeaderEpoch: image.ReturnEpoch(t.Partitions)}
 	partitions, earlier := make([]image.DeletedPartition, len(t.Partitions)), e.Image.Returned(t.ID)
 	if earlier != nil {
@@ -41,8 +58,7 @@ func (e deletedTopics) keepDeleted(d *Decision, t *image.Topic, purge bool) bool
 		x := &partitions[i]
 		x.Leader, kept.PartitionEpoch = p.Leader, max(kept.PartitionEpoch, p.PartitionEpoch+1)
 		for _, id := range p.Replicas {
-			b, inSync := e.Image.Cluster.Broker(id), p.IsEligible(id) || p.HasLeader() && slices.Contains(p.ISR, id)
-			keeps = keeps && (b == nil || extensions.Supports(b.Registration(), extensions.Gregor))
+			inSync := p.IsEligible(id) || p.HasLeader() && slices.Contains(p.ISR, id)
 			if inSync {
 				x.InSync = append(x.InSync, id)
 			}
@@ -54,15 +70,10 @@ func (e deletedTopics) keepDeleted(d *Decision, t *image.Topic, purge bool) bool
 			x.End = earlier.Partition(i).End
 		}
 	}
-	var values map[string]string
-	if keeps {
-		values = kept.Values(image.DeletedKey, e.Image.Configs.Topic(t.Name), partitions)
-	}
-	e.setDeleted(d, t.ID, values)
-	return keeps
+	return kept, partitions
 }
 
-// checkReturn rejects a topic that could not return after its deletion. A client cannot read the settings of a dedicated controller.
+// checkReturn answers extensions.MustKeepTag.
 func (e deletedTopics) checkReturn(t *image.Topic) *Error {
 	if e.undeleteMs() < extensions.MinKeptMs {
 		return errorf(kerr.PolicyViolation, "The topic would not be kept for long enough: set %s to at least %d.",

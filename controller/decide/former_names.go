@@ -17,12 +17,18 @@ const maxFormerNames = 20_000
 
 // removeTopic adds the records that delete a topic. The name is stored first, because the decision may be split.
 func (e *Env) removeTopic(d *Decision, t *image.Topic) {
-	former := image.FormerName{Name: t.Name, NextEpoch: e.Image.FirstLeaderEpoch(t.Name), DeletedAt: e.Wall}
+	d.add(e.formerName(t).Record(), 0)
+	d.add(&records.RemoveTopicRecord{TopicID: t.ID}, 0)
+}
+
+// formerName returns what is stored about the name of a topic that loses it now.
+func (e *Env) formerName(t *image.Topic) image.FormerName {
+	former := e.Image.FormerName(t.Name)
+	former.DeletedAt = e.Wall
 	for _, p := range t.Partitions {
 		former.NextEpoch = max(former.NextEpoch, p.LeaderEpoch+1)
 	}
-	d.add(former.Record(), 0)
-	d.add(&records.RemoveTopicRecord{TopicID: t.ID}, 0)
+	return former
 }
 
 // forgetOldestNames removes the names beyond maxFormerNames.

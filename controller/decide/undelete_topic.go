@@ -11,12 +11,12 @@ import (
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
-// undelete answers a request for one topic that has an Undeletion.
-func (e deletedTopics) undelete(req *kmsg.CreateTopicsRequest) Decision {
+// decideOne answers a request whose only topic has the tag of an undeletion or a rename.
+func decideOne(req *kmsg.CreateTopicsRequest, decide func(*Decision, *kmsg.Tags, *kmsg.CreateTopicsResponseTopic) *Error) Decision {
 	resp, result := req.ResponseKind().(*kmsg.CreateTopicsResponse), kmsg.NewCreateTopicsResponseTopic()
 	d := Decision{Atomic: true, Reply: resp}
 	result.Topic = req.Topics[0].Topic
-	err := e.undeleteTopic(&d, &req.Topics[0].UnknownTags, &result)
+	err := decide(&d, &req.Topics[0].UnknownTags, &result)
 	if err != nil {
 		result = topicFailure(result.Topic, err)
 	}
@@ -80,10 +80,7 @@ func (e deletedTopics) undeleteTopic(d *Decision, tags *kmsg.Tags, result *kmsg.
 	if err := e.charge(len(partitions)); err != nil {
 		return err
 	}
-	d.add(&records.TopicRecord{Name: name, TopicID: t.ID, CreatedAt: ids.NoOffset}, 0)
-	for _, key := range sortedNames(settings) {
-		d.add(&records.ConfigRecord{ResourceType: image.TopicResource, ResourceName: name, Name: key, Value: new(settings[key])}, 0)
-	}
+	addReturningTopic(d, name, t.ID, settings)
 	for i, x := range partitions {
 		p := e.newPartition(x.Replicas, x.Replicas)
 		p.Leader, p.ISR, p.LeaderEpoch, p.PartitionEpoch = ids.NoNode, []ids.NodeID{}, t.LeaderEpoch, t.PartitionEpoch
@@ -93,6 +90,14 @@ func (e deletedTopics) undeleteTopic(d *Decision, tags *kmsg.Tags, result *kmsg.
 	result.TopicID, result.NumPartitions, result.ReplicationFactor = t.ID, int32(len(partitions)), int16(len(partitions[0].Replicas))
 	result.Configs = e.describeTopic(settings)
 	return nil
+}
+
+// addReturningTopic adds the records of a topic that has records already, except those of its partitions.
+func addReturningTopic(d *Decision, name string, id ids.TopicID, settings map[string]string) {
+	d.add(&records.TopicRecord{Name: name, TopicID: id, CreatedAt: ids.NoOffset}, 0)
+	for _, key := range sortedNames(settings) {
+		d.add(&records.ConfigRecord{ResourceType: image.TopicResource, ResourceName: name, Name: key, Value: new(settings[key])}, 0)
+	}
 }
 
 // source returns the logs from which a partition returns. It names no broker once the partition has had a leader.

@@ -16,8 +16,25 @@ const formerNamePrefix, formerNameKey = "former name ", "last"
 // FormerName is the name of a deleted topic. It remains when the topic can no longer return, and when it is used again.
 type FormerName struct {
 	Name      string          `json:"-"`
-	NextEpoch ids.LeaderEpoch `json:"nextEpoch"` // above each leader epoch of the deleted topics with this name
-	DeletedAt int64           `json:"deletedAt"` // ms since 1970
+	NextEpoch ids.LeaderEpoch `json:"nextEpoch"`         // above each leader epoch of the deleted topics with this name
+	DeletedAt int64           `json:"deletedAt"`         // ms since 1970
+	Renames   []Rename        `json:"renames,omitempty"` // oldest first
+}
+
+// Rename says that a topic has given a name up for another one. Transactions refer to topics by name, and need it to
+// find such a topic.
+type Rename struct {
+	ID ids.TopicID `json:"id"`
+	At int64       `json:"at"` // ms since 1970
+}
+
+// maxRenames bounds the value. No transaction is open during so many renames of topics with one name.
+const maxRenames = 16
+
+// AddRename records that the topic which has lost the name at DeletedAt was renamed.
+func (f *FormerName) AddRename(id ids.TopicID) {
+	f.Renames = append(f.Renames, Rename{id, f.DeletedAt})
+	f.Renames = f.Renames[max(len(f.Renames)-maxRenames, 0):]
 }
 
 // Record returns the record that stores the name.
@@ -28,6 +45,9 @@ func (f FormerName) Record() *records.ConfigRecord {
 }
 
 func parseFormerName(name string, values map[string]string) FormerName {
+	if values[formerNameKey] == "" { // each transaction asks, and this case allocates nothing
+		return FormerName{Name: name}
+	}
 	f := FormerName{Name: name}
 	if json.Unmarshal([]byte(values[formerNameKey]), &f) != nil {
 		return FormerName{Name: name}
@@ -35,9 +55,14 @@ func parseFormerName(name string, values map[string]string) FormerName {
 	return f
 }
 
+// FormerName returns what is stored about a name. Only Name is set if no topic has lost it.
+func (i *Image) FormerName(topic string) FormerName {
+	return parseFormerName(topic, i.Configs.Of(Resource{extensions.DeletedTopicResource, formerNamePrefix + topic}))
+}
+
 // FirstLeaderEpoch returns the leader epoch of a topic's new partitions. It is 0 unless a deleted topic has had the name.
 func (i *Image) FirstLeaderEpoch(topic string) ids.LeaderEpoch {
-	return parseFormerName(topic, i.Configs.Of(Resource{extensions.DeletedTopicResource, formerNamePrefix + topic})).NextEpoch
+	return i.FormerName(topic).NextEpoch
 }
 
 func (i *Image) eachFormerName(f func(name string, values map[string]string)) {

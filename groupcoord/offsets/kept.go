@@ -19,8 +19,7 @@ import (
 // name does not overwrite them, and Apache Kafka skips them.
 //
 // A purge and DeleteGroups remove the kept offsets, but the expiry of an empty group does not. OffsetFetch returns no
-// offsets before the coordinator has learned of the return, and COORDINATOR_LOAD_IN_PROGRESS while it restores them. A consumer
-// outside of a group that asks only for kept offsets gets UNSTABLE_OFFSET_COMMIT.
+// offsets before the coordinator has learned of the return, and COORDINATOR_LOAD_IN_PROGRESS while it restores them.
 //
 //	committed ──Keep──▶ kept ──the topic returns──▶ committed, unless the group has committed since
 //	pending ────Keep──▶ kept for its producer ──the transaction commits──▶ kept

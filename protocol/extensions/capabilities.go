@@ -38,6 +38,8 @@ var (
 	Gregor = Capability[Registration]{sign{prefix: GregorPrefix}}
 	// GregorPeer means that the broker at the other end of a connection runs gregor, and not Apache Kafka.
 	GregorPeer = Capability[Peer]{sign{tag: MarkerFenceTag.number}}
+	// Renames means that a broker keeps the logs and the transactions of a topic that RenameTag renames.
+	Renames = Capability[Registration]{sign{feature: "gregor.rename"}}
 )
 
 // ACLGroups means that the node reads the groups of clients from this claim (gregor.acl.groups.claim).

@@ -11,7 +11,8 @@ import (
 // PurgeTag in DeleteTopics asks to keep no data.
 var PurgeTag = Tag[Purge]{1_000_061, encodePurge, decodePurge}
 
-// MustKeepTag in DeleteTopics rejects the deletion of a topic that could not return for at least MinKeptMs.
+// MustKeepTag in DeleteTopics rejects the deletion of a topic that could not return for at least MinKeptMs. Only the
+// commands of the last release send it.
 const MustKeepTag Flag = 1_000_064
 
 var (
@@ -34,7 +35,7 @@ type DeletionOutcome struct {
 	KeptMs int64 `json:"keptMs,omitempty"`
 }
 
-// MinKeptMs is the time in which a person can repeat a rename that was interrupted.
+// MinKeptMs is the time that a person needs to undo a deletion.
 const MinKeptMs = 5 * 60_000
 
 // Purge says which topics a request means. The zero value means topics that exist.
@@ -75,6 +76,17 @@ type Undeletion struct {
 	Sources []Source
 	// Replaces is the topic that may have the name. It is deleted in the same batch, so no client can create it again in between.
 	Replaces ids.TopicID
+}
+
+// RenameTag of a topic in CreateTopics gives its name to an existing topic. The topic has 0 partitions, so a controller
+// that ignores the tag refuses it.
+var RenameTag = Tag[Rename]{number: 1_000_360}
+
+// Rename chooses the topic that gets a new name.
+type Rename struct {
+	ID ids.TopicID
+	// LeaderEpoch is one that the client has seen for the topic, so that a late request cannot undo a later rename.
+	LeaderEpoch ids.LeaderEpoch
 }
 
 // Source names the replicas that may lead a partition after its return, if their logs still end at End.

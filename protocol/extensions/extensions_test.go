@@ -150,6 +150,7 @@ var payloads = []payload{
 	pin(RestoreTag, 1000050, Identity{ID: id, Epoch: 3}, unhex(idHex+"00000003")),
 	pin(UndeleteTag, 1000060, Undeletion{ID: id, LeaderEpoch: 3, Sources: []Source{{Brokers: []ids.NodeID{4}, End: 5}}, Replaces: id},
 		`{"ID":`+idJSON+`,"LeaderEpoch":3,"Sources":[{"from":[4],"end":5}],"Replaces":`+idJSON+`}`),
+	pin(RenameTag, 1000360, Rename{ID: id, LeaderEpoch: 3}, `{"ID":`+idJSON+`,"LeaderEpoch":3}`),
 	pin(PurgeTag, 1000061, Purge{}, ""),
 	pin(PurgeTag, 1000061, Purge{Deleted: true, LeaderEpoch: 12}, "12"),
 	pin(deletedIDTag, 1000062, id, unhex(idHex)),

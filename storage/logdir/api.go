@@ -52,6 +52,8 @@ var (
 	ErrOffline = errors.New("the log directory is offline")
 	// ErrUnknownPartition: no directory has the partition.
 	ErrUnknownPartition = errors.New("no such partition")
+	// ErrMayBeRenamed means that a starting broker may still find the partition's folder under a former name.
+	ErrMayBeRenamed = errors.New("the log may have a former name of its topic")
 	// ErrUnknownDir: log.dirs does not name this directory.
 	ErrUnknownDir = errors.New("no such log directory")
 	// ErrCordoned: the directory takes no new replicas (KIP-1066).

@@ -187,6 +187,19 @@ func (g *Register) IsQueued(tp ids.TopicPartition) bool {
 	return len(g.queuedIn[tp]) > 0
 }
 
+// queuedWithIndex returns the removed partitions with this index whose folders still have their names, sorted.
+func (g *Register) queuedWithIndex(index int32) (list []ids.TopicPartition) {
+	g.s.mu.Lock()
+	defer g.s.mu.Unlock()
+	for tp := range g.queuedIn {
+		if tp.Partition == index {
+			list = append(list, tp)
+		}
+	}
+	slices.SortFunc(list, ids.TopicPartition.Compare)
+	return list
+}
+
 // finishPartition returns when no folder of a removed partition has the name tp, or if that is not possible now.
 func (g *Register) finishPartition(tp ids.TopicPartition, finishIn func(*Dir) error) error {
 	g.s.mu.Lock()

@@ -97,7 +97,11 @@ func describe(c *Copy, log *partlog.Log) error {
 
 // takeBack gives a waiting replica the name tp if its topic has returned. It returns the directory, or nil if there is no folder.
 func (w *Waiting) takeBack(tp ids.TopicPartition, id ids.TopicID) (*Dir, error) {
-	l := w.get(ids.TopicIDPartition{Topic: id, Partition: tp.Partition})
+	key := ids.TopicIDPartition{Topic: id, Partition: tp.Partition}
+	if err := w.retireFormerFolder(key); err != nil {
+		return nil, fmt.Errorf("partition %s: %w", tp, err)
+	}
+	l := w.get(key)
 	if l == nil || w.status == nil || l.dir.Err() != nil {
 		return nil, nil
 	}
@@ -118,6 +122,27 @@ func (w *Waiting) takeBack(tp ids.TopicPartition, id ids.TopicID) (*Dir, error) 
 		return nil, fmt.Errorf("partition %s: %w", tp, err)
 	}
 	return l.dir, nil
+}
+
+// retireFormerFolder makes the replica of a renamed topic wait, if its folder still has the old name. The replica stays
+// in the ISR, so an empty log must never take its place.
+func (w *Waiting) retireFormerFolder(key ids.TopicIDPartition) error {
+	if w.status == nil || w.Has(key) {
+		return nil
+	}
+	status := w.status(key)
+	if status.State != retired.Returned {
+		return nil
+	}
+	if status.Starting {
+		return ErrMayBeRenamed
+	}
+	for _, tp := range w.s.Retired.queuedWithIndex(key.Partition) {
+		if err := w.s.Retired.freeName(tp); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // rename makes an examined replica a partition that is not open yet. The checkpoints come first, because they may have the offsets of

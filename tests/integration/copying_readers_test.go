@@ -30,7 +30,6 @@ func TestNewNameGetsNoNewReaders(t *testing.T) {
 	for _, c := range []struct{ name, before, line string }{
 		{"copy", "", "topic copy t t2"},
 		{"rename", "", "topic rename t t2 --execute"},
-		{"interrupted rename", "topic delete t --execute", "topic rename t t2 --execute"},
 		{"undelete", "topic delete t --execute", "topic undelete t --as t2 --execute"},
 		{"restore", "backup --execute", "restore t --as t2 --execute"},
 	} {

@@ -4,19 +4,16 @@ package integration
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor/tests/rig"
 	"github.com/gregorbroker/gregor/tools/admin"
 	"github.com/gregorbroker/gregor/tools/admin/dial"
-	"github.com/gregorbroker/gregor/tools/admin/logdir"
 	"github.com/gregorbroker/gregor/tools/admin/topic"
 )
 
@@ -45,7 +42,7 @@ func TestRenameKeepsRecordsSettingsAndOffsets(t *testing.T) {
 	})
 }
 
-func TestRenameRefusesBeforeItDeletes(t *testing.T) {
+func TestRenameRefusesATopicInUse(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
 		s, _ := startSites(t, rig.Options{Nodes: 3}, rig.Options{})
 		s.CreateTopic("t", nil, []int32{1, 2, 3})
@@ -53,18 +50,14 @@ func TestRenameRefusesBeforeItDeletes(t *testing.T) {
 		refused := func(want string) {
 			t.Helper()
 			time.Sleep(time.Second)
-			s.topic("rename t u --execute", 1, want+`.*Nothing was changed`)
+			s.topic("rename t u --execute", 1, want)
 		}
-		s.topic("rename t taken --execute", 1, `taken exists`)
+		s.topic("rename t taken --execute", 1, `already exists`)
 		s.topic("rename t a/b --execute", 1, `a/b`)
 		s.topic("rename missing u --execute", 1, `missing does not exist`)
 		s.run("config set topic t gregor.deletion.protection=true", 0, "")
 		refused(`protected`)
 		s.run("config set topic t gregor.deletion.protection=false", 0, "")
-
-		open := s.begin("x", "a")
-		refused(`transaction is open`)
-		s.Must(open.EndTransaction(s.Ctx, kgo.TryCommit))
 
 		for _, member := range []kgo.Opt{kgo.ConsumerGroup("g"), kgo.ShareGroup("q")} {
 			cl := s.NewClient(member, kgo.ConsumeTopics("t"))
@@ -88,15 +81,7 @@ func TestRenameRefusesBeforeItDeletes(t *testing.T) {
 
 		s.Stop(3)
 		refused(`out of sync`)
-		s.Restart(3)
-		s.Must(s.WaitInSync(s.Ctx))
-		for range 8 {
-			s.produce(&kgo.Record{Topic: "t", Value: []byte(randomText(900_000))})
-		}
-		dirs, err := logdir.Describe(s.Ctx, s.Client, []int32{2}, nil)
-		s.Must(err)
-		s.Must(s.ResizeDisk(rig.Disk{Node: 2}, dirs[0].Bytes*3/2))
-		refused(`nearly full`)
+		s.topic("describe t", 0, "")
 	})
 }
 
@@ -116,39 +101,94 @@ func TestNameOfADeletedTopicIsRefusedWhileItsGroupRuns(t *testing.T) {
 	})
 }
 
-func TestRenameNeedsUndelete(t *testing.T) {
+func TestInterruptedRenameLeavesTheTopicWithOneName(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
-		s, _ := startSites(t, rig.Options{Properties: map[string]string{"gregor.topic.undelete.ms": "0"}}, rig.Options{})
-		s.topic("create t", 0, "")
-		s.topic("rename t u", 1, `broker 1 has gregor.topic.undelete.ms=0`)
-		found, err := admin.FindTopics(s.Ctx, s.Client, "t")
-		s.Must(err)
-		// Clients cannot read the settings of a dedicated controller, so it checks them too.
-		if err := topic.DeleteIfKept(s.Ctx, s.Client, found["t"].TopicID); !errors.Is(err, kerr.PolicyViolation) {
-			t.Errorf("the deletion returns %v", err)
-		}
-	})
-}
-
-func TestRenameIsFinishedAfterAnyInterruption(t *testing.T) {
-	rig.Run(t, func(t *testing.T) {
-		s, _ := startSites(t, withTopicT(), rig.Options{})
+		o := withTopicT()
+		o.Properties = map[string]string{"gregor.topic.undelete.ms": "0"} // the topic is never deleted
+		s, _ := startSites(t, o, rig.Options{})
 		s.write(s.Client, "a b")
 		time.Sleep(30 * time.Second)
-		name, unfinished := "t", 0
+		name := "t"
 		for n, isDone := 1, false; !isDone; n++ {
-			line, out := fmt.Sprintf("rename %s t%d --execute", name, n), ""
-			if out, isDone = s.interruptAt(n, line); strings.Contains(out, "to finish:") {
-				unfinished++
+			line := fmt.Sprintf("rename %s t%d --execute", name, n)
+			_, isDone = s.interruptAt(n, line)
+			if listed, err := s.Admin.ListTopics(s.Ctx); err != nil || len(listed) != 1 {
+				t.Fatalf("after request %d, the topics are %v (%v)", n, listed.Names(), err)
 			}
 			s.topic(line, 0, "renamed to")
 			name = fmt.Sprint("t", n)
 		}
-		if s.wantValues(name, "a b"); unfinished == 0 {
-			t.Error("no rename was interrupted after its deletion")
-		}
-		s.topic("delete "+name, 0, "")
-		s.topic("create "+name, 0, "") // as a client would
-		s.topic("rename "+name+" u --execute", 1, `a deleted topic also has the name.*--id`)
+		s.wantValues(name, "a b")
+		s.topic("rename "+name+" u --id AAAAAAAAAAAAAAAAAAAAAg --execute", 1, `has the id`)
+		s.topic("delete "+name+" --execute", 0, "")
+		s.topic("rename "+name+" u --execute", 1, `does not exist.*undelete`)
 	})
+}
+
+// renameAtOnce sends the requests of renames such as "a b", without the checks of the command.
+func (s *site) renameAtOnce(renames ...string) {
+	s.T.Helper()
+	broker := s.NewClient(kgo.SeedBrokers(s.Addr(1))).SeedBrokers()[0]
+	for _, names := range renames {
+		from, to, _ := strings.Cut(names, " ")
+		found, err := admin.Metadata(s.Ctx, broker, []string{from})
+		s.Must(err)
+		s.Must(topic.Rename(s.Ctx, broker, found.Topics[0], to, topic.How{}))
+		s.Until("the broker knows the new name", func() bool {
+			renamed, err := admin.Metadata(s.Ctx, broker, []string{to})
+			return err == nil && renamed.Topics[0].TopicID == found.Topics[0].TopicID
+		})
+	}
+}
+
+// The controller still counts the killed broker as the leader, so that broker finds the renames when it starts.
+func TestRenameKeepsTheReplicasOfABrokerThatHasJustCrashed(t *testing.T) {
+	for want, renames := range map[string][]string{
+		"c b":   {"a c"},
+		"d b":   {"a c", "c d"},
+		"b a":   {"a c", "b a", "c b"},
+		"a b":   {"a c", "c a"},
+		"new a": {"a c", "c new", "b a"},
+	} {
+		t.Run(strings.Join(renames, ","), func(t *testing.T) {
+			rig.Run(t, func(t *testing.T) {
+				s, _ := startSites(t, rig.Options{Nodes: 3, Controllers: 1}, rig.Options{})
+				s.CreateTopic("a", nil, []int32{3}, []int32{3}) // partition 1 has no folder
+				s.CreateTopic("b", nil, []int32{3, 1, 2})
+				for _, name := range []string{"a", "b"} {
+					s.produce(&kgo.Record{Topic: name, Value: []byte(name)})
+				}
+				s.Must(s.Isolate(3))
+				s.renameAtOnce(renames...)
+				s.Kill(3)
+				s.Must(s.Heal())
+				s.Restart(3)
+				s.Must(s.WaitInSync(s.Ctx))
+				for i, name := range strings.Fields(want) {
+					s.wantValues(name, "ab"[i:i+1])
+				}
+			})
+		})
+	}
+}
+
+// The command cannot see a producer that is idle within its transaction.
+func TestTransactionEndsInTheRenamedTopic(t *testing.T) {
+	for _, isCreatedAgain := range []bool{false, true} {
+		t.Run(fmt.Sprint("createdAgain=", isCreatedAgain), func(t *testing.T) {
+			rig.Run(t, func(t *testing.T) {
+				s, _ := startSites(t, rig.Options{Nodes: 3}, rig.Options{})
+				s.CreateTopic("t", nil, []int32{1, 2, 3})
+				aborted, committed := s.begin("x", "a"), s.begin("y", "b")
+				s.renameAtOnce("t u", "u v")
+				if isCreatedAgain {
+					s.CreateTopic("t", nil, []int32{2})
+				}
+				s.Must(aborted.EndTransaction(s.Ctx, kgo.TryAbort))
+				s.Must(committed.EndTransaction(s.Ctx, kgo.TryCommit))
+				time.Sleep(time.Second)
+				s.wantValues("v", "b")
+			})
+		})
+	}
 }

@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
@@ -113,7 +112,7 @@ func TestUndeleteCanIgnoreReaders(t *testing.T) {
 }
 
 // awaitFirstFetched waits for the result of a consumer's OffsetFetch for partition 0 of its first topic.
-func (c undeleteCluster) awaitFirstFetched(group string, stable bool, wantOffset int64, wantErr error, topics ...string) {
+func (c undeleteCluster) awaitFirstFetched(group string, wantOffset int64, topics ...string) {
 	c.T.Helper()
 	cl := c.NewClient(kgo.MaxVersions(kversion.V3_7_0()), kgo.RequestRetries(0))
 	defer cl.Close()
@@ -123,40 +122,25 @@ func (c undeleteCluster) awaitFirstFetched(group string, stable bool, wantOffset
 		for _, name := range topics {
 			asked.Topics = append(asked.Topics, kmsg.OffsetFetchRequestGroupTopic{Topic: name, Partitions: []int32{0}})
 		}
-		req.RequireStable, req.Groups = stable, []kmsg.OffsetFetchRequestGroup{asked}
+		req.RequireStable, req.Groups = true, []kmsg.OffsetFetchRequestGroup{asked}
 		resp, err := req.RequestWith(c.Ctx, cl)
 		if err != nil || len(resp.Groups[0].Topics) == 0 {
 			return unless(false, "no answer: %v", err)
 		}
 		got := resp.Groups[0].Topics[0].Partitions[0]
-		return unless(got.Offset == wantOffset && kerr.ErrorForCode(got.ErrorCode) == wantErr, "%s gets %+v for %v", group, got, topics)
+		return unless(got.Offset == wantOffset && got.ErrorCode == 0, "%s gets %+v for %v", group, got, topics)
 	})
 }
 
-func TestAConsumerWithoutAGroupWaitsForItsKeptOffset(t *testing.T) {
+// Clients repeat a request that gets UNSTABLE_OFFSET_COMMIT, so that error would block them for as long as the topic is kept.
+func TestOffsetFetchDoesNotWaitForADeletedTopic(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
 		c := startWithCoordinator(t, 1)
-		for _, name := range []string{"t", "created", "purged"} {
-			c.CreateTopic(name, nil, []int32{1})
-			c.commit("g", name, 4)
-			c.commit("members", name, 4)
-			c.run("delete "+name, "")
-			c.awaitFirstFetched("g", true, -1, kerr.UnstableOffsetCommit, name)
-		}
-		c.awaitFirstFetched("g", true, -1, kerr.UnstableOffsetCommit, "t", "purged")
-		c.awaitFirstFetched("g", false, -1, nil, "t")
-		c.awaitFirstFetched("g", true, -1, nil, "t", "other")
-		c.awaitFirstFetched("g", true, -1, nil, "never")
-		c.awaitFirstFetched("new", true, -1, nil, "t")
-		stop := c.keepPolling(kgo.ConsumerGroup("members"), kgo.ConsumeTopics("other"), kgo.ServerSideBalancer())
-		c.awaitFirstFetched("members", true, -1, nil, "t")
-		stop()
-
-		c.CreateTopic("created", nil, []int32{1})
-		c.awaitFirstFetched("g", true, -1, nil, "created")
-		c.run("delete purged --purge --execute", "")
-		c.awaitFirstFetched("g", true, -1, nil, "purged")
+		c.CreateTopic("t", nil, []int32{1})
+		c.commit("g", "t", 4)
+		c.run("delete t", "")
+		c.awaitFirstFetched("g", -1, "t")
 		c.run("undelete t --execute", "undeleted")
-		c.awaitFirstFetched("g", true, 4, nil, "t")
+		c.awaitFirstFetched("g", 4, "t")
 	})
 }

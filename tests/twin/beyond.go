@@ -51,7 +51,7 @@ var beyond = []struct {
 	}},
 	{aboutLogs, []string{
 		"A node whose clock is wrong uses [the time of the other nodes](../guide/guarantees.md#clocks) for timestamps, retention and expiry. Each node of Kafka uses its own clock.",
-		"The files, remote segments and share states of a deleted topic are kept for gregor.topic.undelete.ms (one hour), unless a disk needs the space. So are the offsets of its groups, which no request sees meanwhile; a consumer outside of a group that asks only for them gets UNSTABLE_OFFSET_COMMIT. Kafka removes the files after file.delete.delay.ms.",
+		"The files, remote segments and share states of a deleted topic are kept for gregor.topic.undelete.ms (one hour), unless a disk needs the space. So are the offsets of its groups, which no request sees meanwhile. Kafka removes the files after file.delete.delay.ms.",
 		"A retention that is set neither for the topic nor for the broker also counts from the arrival of the records, and [keeps unfinished jobs and dead letters](../guide/queues.md#retention). Kafka goes only by timestamps.",
 		"Compacted and tiered logs roll after segment.ms or max.compaction.lag.ms without an append. With max.compaction.lag.ms, expired tombstones are removed without an append too. Kafka leaves a quiet log unchanged.",
 		"Index files of active segments contain only their entries. Kafka preallocates segment.index.bytes. Each can open the files of the other.",

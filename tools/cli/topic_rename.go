@@ -31,16 +31,16 @@ func newTopicRenameCommand(o *Options, complete cobra.CompletionFunc) *cobra.Com
 		Use: "rename OLD NEW", Short: "Rename a topic with its records, settings and group offsets",
 		Args: twoTopics("rename OLD NEW"), ValidArgsFunction: complete,
 		Long: `Check that a topic can be renamed, and print the ACLs, subjects and dead-letter settings
-that keep the old name. With --execute, rename it. No record is copied: the topic is
-deleted, and undeleted under the new name. Repeat the command if it is interrupted.
+that keep the old name. With --execute, rename it. The controller does that in one step,
+and no record is copied.
 
 It refuses while somebody may read NEW who may not read OLD, while a group's members read
 the topic or a deleted one with the name NEW, or if clients have written or read it in
 the last 20 seconds. It cannot see an idle producer.
 All nodes must run gregor, all replicas must be in sync, and the topic must not be tiered.
 
-The user needs ALTER and DESCRIBE_CONFIGS on the cluster, DELETE, READ and DESCRIBE_CONFIGS
-on the old name, CREATE and DESCRIBE on the new one, and DESCRIBE on the groups.`,
+The user needs ALTER and DESCRIBE_CONFIGS on the cluster, DELETE on the old name,
+CREATE and DESCRIBE on the new one, and DESCRIBE on the groups.`,
 		Example: `  gregor topic rename orders sales.orders -b broker:9092
   gregor topic rename orders sales.orders --execute`,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -62,7 +62,7 @@ on the old name, CREATE and DESCRIBE on the new one, and DESCRIBE on the groups.
 			}), printRename)
 		},
 	}
-	cmd.Flags().StringVar(&id, "id", "", "`id` of the topic, if a deleted topic also has the old name")
+	cmd.Flags().StringVar(&id, "id", "", "rename the topic only if it has this `id`")
 	cmd.Flags().StringVar(&confirmedAccess, "confirm-access", "", confirmAccessHelp)
 	command.Previews(cmd, "rename the topic")
 	return cmd

@@ -161,7 +161,7 @@ func afterCompletion(v *staterecords.TransactionLogValue) Producer {
 
 func markersOf(t *Transaction) *Markers {
 	return &Markers{TransactionalID: t.ID, Producer: t.Producer(), Commit: t.Status() == PrepareCommit,
-		Version: t.Value.ClientTransactionVersion, Partitions: t.Partitions()}
+		Version: t.Value.ClientTransactionVersion, Partitions: t.Partitions(), StartedAt: t.Value.TransactionStartTimestampMs}
 }
 
 // Unfinished returns the markers of all transactions that have a decision but are not complete. A new

@@ -57,6 +57,7 @@ type Markers struct {
 	Commit          bool
 	Version         int16 // 2 if the epoch was raised for the markers (KIP-890), else 0
 	Partitions      []ids.TopicPartition
+	StartedAt       int64 // of the transaction, in ms since 1970
 }
 
 // Get returns the state of a transactional id, nil if there is none.

@@ -33,6 +33,8 @@
 //   - Return: the brokers recover and flush these logs, and the command chooses the longest one that was in sync. That
 //     replica appends the outcomes of open transactions, in a leader epoch of its own. The controller elects it when it
 //     reports the planned end.
+//   - Rename: one batch has the deletion and the return, and the partitions keep their leaders. A folder waits only until
+//     its broker opens the log under the new name.
 //   - Purge: otherwise the controller removes the description, by the cluster's time, and the brokers delete the data.
 //
 // Brokers compare their folders with the current image, so they may miss any of these records. A return and a purge

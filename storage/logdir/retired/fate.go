@@ -96,6 +96,8 @@ type Status struct {
 	DeletedAt int64 // ms
 	// Metadata is the position of the metadata that says all this.
 	Metadata ids.OffsetAndEpoch
+	// Starting is set until the broker has retired the folders that the metadata does not assign to it.
+	Starting bool
 }
 
 // WentBack reports whether the metadata may lack a deletion that it had at an earlier position: the quorum was recovered

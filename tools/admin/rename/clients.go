@@ -4,10 +4,20 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/gregorbroker/gregor/tools/admin/acl"
 	"github.com/gregorbroker/gregor/tools/admin/activity"
 	"github.com/gregorbroker/gregor/tools/admin/topic"
 	"github.com/gregorbroker/gregor/tools/human"
 )
+
+// checkReaders rejects a name that more clients may read than the old one.
+func (j *job) checkReaders(ctx context.Context) error {
+	note, err := acl.CheckNewReaders(ctx, acl.Topic{Client: j.cl, Name: j.Old}, acl.Topic{Client: j.cl, Name: j.New}, j.ConfirmedAccess)
+	if note != "" {
+		j.result.Notes = append(j.result.Notes, note)
+	}
+	return err
+}
 
 // checkGroups rejects a topic that the members of a group read.
 func (j *job) checkGroups(ctx context.Context) error {

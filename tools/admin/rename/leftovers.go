@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -22,6 +23,7 @@ func (j *job) describeLeftovers(ctx context.Context) {
 	if err := j.describeSubjects(ctx); err != nil && !errors.Is(err, schema.ErrNoRegistry) {
 		j.note("Schema subjects do not follow, and could not be listed: %v", err)
 	}
+	j.describeValidation(ctx)
 	if err := j.describeDeadLetters(ctx); err != nil {
 		j.note("The dead-letter settings of queues do not follow, and could not be listed: %v", err)
 	}
@@ -59,6 +61,14 @@ func (j *job) describeSubjects(ctx context.Context) error {
 	return err
 }
 
+func (j *job) describeValidation(ctx context.Context) {
+	settings, _ := config.Get(ctx, j.cl, config.Resource{Kind: kmsg.ConfigResourceTypeTopic, Name: j.Old}, true) // only a hint is lost
+	if strings.EqualFold(settings[prop.ConfluentKeySchemaValidation.Name()], "true") ||
+		strings.EqualFold(settings[prop.ConfluentValueSchemaValidation.Name()], "true") {
+		j.note("The topic validates schemas: subjects that are named after it must exist for %s before producers can write.", j.New)
+	}
+}
+
 func (j *job) describeDeadLetters(ctx context.Context) error {
 	groups, err := config.Names(ctx, j.cl, kmsg.ConfigResourceTypeGroupConfig)
 	if err != nil {
@@ -68,7 +78,8 @@ func (j *job) describeDeadLetters(ctx context.Context) error {
 	answers, err := config.Ask(ctx, j.cl, kmsg.ConfigResourceTypeGroupConfig, slices.Sorted(slices.Values(groups)), key)
 	for i := range answers {
 		if config.Values(&answers[i])[key] == j.Old {
-			j.note("The queue %s keeps %s=%s: set it to %s.", answers[i].ResourceName, key, j.Old, j.New)
+			j.note("The queue %s keeps %s=%s: set it to %s. If %[3]s.redriven exists, rename it too, or a redrive sends its letters again.",
+				answers[i].ResourceName, key, j.Old, j.New)
 		}
 	}
 	return err

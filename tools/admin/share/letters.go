@@ -29,9 +29,11 @@ type LetterPosition struct {
 // letter is a record of a dead-letter topic.
 type letter struct {
 	stored *kgo.Record
-	origin topicPartition
-	offset int64 // of the original record
-	cause  jobformat.Cause
+	origin topicPartition // with the present name of the topic
+	// namedTopic is the name that the topic had when the letter was written.
+	namedTopic string
+	offset     int64 // of the original record
+	cause      jobformat.Cause
 }
 
 // parseLetter returns false if the record is no letter of the group.
@@ -42,7 +44,8 @@ func parseLetter(r *kgo.Record, group string) (l letter, ok bool) {
 		case LetterGroupHeader:
 			ok = string(h.Value) == group
 		case letterHeaders + "topic":
-			l.origin.topic = string(h.Value)
+			l.namedTopic = string(h.Value)
+			l.origin.topic = l.namedTopic
 		case letterHeaders + "partition":
 			l.origin.partition = int32(numberOf(h.Value, 32))
 		case letterHeaders + "offset":

@@ -16,6 +16,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/jobformat"
 	"github.com/gregorbroker/gregor/tools/admin"
+	"github.com/gregorbroker/gregor/tools/admin/topic"
 	"github.com/gregorbroker/gregor/tools/human"
 )
 
@@ -32,6 +33,7 @@ type redrive struct {
 	// targets has the topics to which letters may be sent. A client that can write a letter must not be able to
 	// write to any topic with the operator's permissions.
 	targets map[string]target
+	renames []topic.Renamed // nil until a letter names another topic
 
 	// appended reads the records of earlier runs. A reader keeps one fetch per partition, and `logs` reads the failed records.
 	appended  *logReader
@@ -142,6 +144,7 @@ func (r *redrive) readLetters(ctx context.Context) error {
 		r.recent = recentLetters{} // all letters of a record are in one partition
 		err := r.logs.each(ctx, p, false, func(record *kgo.Record) error {
 			if l, ok := parseLetter(record, r.group); ok {
+				r.followRename(ctx, &l)
 				if err := r.take(ctx, &l); err != nil {
 					return err
 				}
@@ -153,6 +156,20 @@ func (r *redrive) readLetters(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// followRename addresses a letter to the target that has given up the name in the letter since it was written.
+func (r *redrive) followRename(ctx context.Context, l *letter) {
+	if _, isTarget := r.targets[l.namedTopic]; isTarget {
+		return
+	}
+	if r.renames == nil {
+		r.renames = topic.ListRenamed(ctx, r.cl)
+	}
+	i := slices.IndexFunc(r.renames, func(t topic.Renamed) bool { return t.Former == l.namedTopic && !t.At.Before(l.stored.Timestamp) })
+	if i >= 0 {
+		l.origin.topic = r.renames[i].Name
+	}
 }
 
 // take sends one letter of the group, if the filters select it.

@@ -30,7 +30,7 @@ func (l *letter) fingerprint() fingerprint {
 	for _, n := range []int64{int64(l.stored.Partition), l.stored.Offset, l.stored.Timestamp.UnixMilli(), int64(l.origin.partition), l.offset} {
 		data = binary.BigEndian.AppendUint64(data, uint64(n))
 	}
-	sum := sha256.Sum256(append(data, l.origin.topic...))
+	sum := sha256.Sum256(append(data, l.namedTopic...))
 	return fingerprint(sum[:])
 }
 

@@ -67,13 +67,6 @@ func DeleteByID(ctx context.Context, cl *kgo.Client, id ids.TopicID) error {
 	return sendDeletion(ctx, cl, kmsg.DeleteTopicsRequestTopic{TopicID: id}, kmsg.Tags{})
 }
 
-// DeleteIfKept is DeleteByID, but the controller rejects it if the topic could not return.
-func DeleteIfKept(ctx context.Context, cl *kgo.Client, id ids.TopicID) error {
-	var tags kmsg.Tags
-	extensions.MustKeepTag.Set(&tags)
-	return sendDeletion(ctx, cl, kmsg.DeleteTopicsRequestTopic{TopicID: id}, tags)
-}
-
 // purgeTarget is a topic that has or had a name.
 type purgeTarget struct {
 	id    ids.TopicID

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"slices"
 	"sync"
@@ -93,15 +92,6 @@ func ListDeleted(ctx context.Context, cl *kgo.Client) (list []Deleted, _ error) 
 	}
 	slices.SortFunc(list, func(a, b Deleted) int { return cmp.Or(b.DeletedAt.Compare(a.DeletedAt), cmp.Compare(a.Topic, b.Topic)) })
 	return list, nil
-}
-
-// CheckAllKeep returns an error if a registered broker keeps no deleted topics.
-func CheckAllKeep(ctx context.Context, cl *kgo.Client) error {
-	all, err := askDeleted(ctx, cl, ids.TopicID{})
-	if err == nil && all.newest.WithoutUndelete != ids.NoNode {
-		return fmt.Errorf("broker %d is Apache Kafka, which keeps no deleted topics", all.newest.WithoutUndelete)
-	}
-	return err
 }
 
 func deletedOf(t extensions.DeletedTopic) Deleted {
