@@ -43,6 +43,9 @@ func startAccessSites(t *testing.T, source, destination rig.Options) *accessSite
 func (s *accessSites) want(o transfer.AccessOptions, wantChanges, wantToDo string) {
 	s.source.T.Helper()
 	time.Sleep(time.Second) // all brokers learn of earlier changes
+	if o.History == nil {
+		o.History = transfer.NewAccessHistory(s.to)
+	}
 	changes, toDo, err := transfer.CopyAccess(s.source.Ctx, s.from, s.to, o)
 	s.source.Must(err)
 	for want, lines := range map[string][]string{"^" + wantChanges + "$": changes, "(?s)" + wantToDo: toDo} {
@@ -96,6 +99,7 @@ func TestCopyAccessAddsAndRemovesOnRequest(t *testing.T) {
 		s.source.setPassword("app", "new")
 		s.source.run("quota set --user app producer_byte_rate=2000", 0, ``)
 		s.destination.run("quota set --user local producer_byte_rate=5", 0, ``)
+		s.destination.setPassword("app", "own")
 		s.want(adding, `set the quota .* to 2000`, `app keeps a password`)
 		s.want(removing, `change the password of the user app\nremove the user local\nremove the quota .*"local"\n`+
 			`remove the ACL ALLOW User:local DESCRIBE on TOPIC t`, `admin keeps a password.*super user`)

@@ -28,14 +28,15 @@ func TestCopyAccessKeepsTheLoginOfTheDestinationsNodes(t *testing.T) {
 		_, err := kadm.NewClient(s.to).AlterUserSCRAMs(s.source.Ctx, nil, []kadm.UpsertSCRAM{nodes})
 		rig.Must(t, err)
 		time.Sleep(time.Second)
-		_, _, err = transfer.CopyAccess(s.source.Ctx, s.to, s.from, transfer.AccessOptions{Execute: true, Login: "admin"})
+		_, _, err = transfer.CopyAccess(s.source.Ctx, s.to, s.from, transfer.AccessOptions{Execute: true, Login: "admin",
+			History: transfer.NewAccessHistory(s.from), Source: "old"})
 		rig.Must(t, err)
 		s.source.run("acl remove User:app --topic t", 0, ``)
 		o := s.revoking()
 		s.want(o, `add the user app`, ``)
 		s.source.run("user delete nodes", 0, ``)
 		s.source.run("user delete app", 0, ``)
-		s.want(o, `remove the user app`, `password of nodes, but the destination keeps it`)
+		s.want(o, `remove the user app`, ``)
 	})
 }
 
@@ -56,7 +57,7 @@ func TestCopyAccessRevokesWhileItsHistoryIsUnavailable(t *testing.T) {
 				ctx, cancel := context.WithTimeout(s.source.Ctx, 15*time.Second)
 				defer cancel()
 				changes, _, err := transfer.CopyAccess(ctx, s.from, s.to, o)
-				if got := strings.Join(changes, ", "); got != "remove the user app, add the user new" {
+				if got := strings.Join(changes, ", "); got != "remove the user app" { // no later mirror could revoke the new user
 					t.Errorf("changes: %s", got)
 				}
 				if err == nil || !strings.Contains(err.Error(), transfer.AccessHistoryTopic) {

@@ -15,44 +15,54 @@ import (
 )
 
 // revoking returns the options of a new mirror, which knows only what the destination has stored.
-func (s *accessSites) revoking(open ...string) transfer.AccessOptions {
-	r := &transfer.Revocation{History: transfer.NewAccessHistory(s.to), Source: "source", Copies: []string{"t"}, Open: open}
-	return transfer.AccessOptions{Execute: true, Login: "admin", Revocation: r}
+func (s *accessSites) revoking() transfer.AccessOptions {
+	return transfer.AccessOptions{Execute: true, Login: "admin", History: transfer.NewAccessHistory(s.to), Source: "source", Copies: []string{"t"}}
 }
 
-func TestCopyAccessRevokesOnlyWhatTheSourceHad(t *testing.T) {
+func TestCopyAccessRemovesOnlyWhatItHasCreated(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
-		s := startAccessSites(t, securedWith("app", "gone", "mixed", "moved"), securedWith("local"))
-		for _, site := range []*backedUp{s.source, s.destination} {
-			site.addACL(allowed("monitor").Topics("*"), kadm.ACLPatternLiteral, kadm.OpRead)
-		}
-		s.source.addACL(allowed("backup").Topics("*").Clusters(), kadm.ACLPatternLiteral, kadm.OpAll)
-		s.source.addACL(allowed("moved").Topics("m"), kadm.ACLPatternLiteral, kadm.OpRead)
+		s := startAccessSites(t, securedWith("app", "gone", "both"), securedWith("both"))
 		s.source.addACL(denied("app").Topics("secret"), kadm.ACLPatternLiteral, kadm.OpRead)
-		s.want(s.revoking("own"), `(add the .*\n?)+`, `keeps 1 ACL.*User:local`)
-		s.destination.addACL(allowed("mixed").Topics("own"), kadm.ACLPatternLiteral, kadm.OpRead)
+		s.want(s.revoking(), `(add the .*\n?){5}`, `both keeps a password`)
 
 		s.source.setPassword("app", "new")
-		for _, line := range []string{
-			"user delete gone", "user delete mixed", "user delete moved", "acl remove User:app --topic t --topic secret",
-			"acl remove User:backup --topic * --cluster", "acl remove User:monitor --topic *", "acl remove User:moved --topic m",
-		} {
+		for _, line := range []string{"user delete gone", "user delete both", "acl remove User:app --topic t --topic secret", "acl remove User:both --topic t"} {
 			s.source.run(line, 0, ``)
 		}
-		withMove := s.revoking("m", "own")
-		withMove.Moved.Topics = []string{"m"}
-		s.want(withMove, `change the password of the user app\nremove the user gone\n`+
-			`add the ACL ALLOW User:backup ALL on TOPIC m\nadd the ACL ALLOW User:backup ALL on TOPIC own\n`+
-			`remove the ACL ALLOW User:app DESCRIBE on TOPIC t\nremove the ACL ALLOW User:backup ALL on TOPIC \*\nremove the ACL ALLOW User:mixed DESCRIBE on TOPIC t\n`+
-			`remove the ACL ALLOW User:moved DESCRIBE on TOPIC t`,
-			`deleted the user mixed, but.*deleted the user moved, but.*User:monitor READ on TOPIC \*, but.*have moved`)
-		s.want(s.revoking("own"), `remove the user moved\n(add the ACL ALLOW User:moved.*\n)remove the ACL ALLOW User:backup ALL on CLUSTER.*\nremove the ACL ALLOW User:moved READ on TOPIC m`,
-			`revoked the ACL ALLOW User:monitor READ on TOPIC \*, but the destination keeps it, because it also applies to topics that are no copies`)
-		s.want(s.revoking(), `remove the user mixed\nadd the ACL ALLOW User:mixed.*\nremove the ACL ALLOW User:monitor READ on TOPIC \*`, ``)
-		s.want(s.revoking(), ``, ``)
-		s.destination.run("acl list", 0, `DENY +User:app.*User:local`)
+		lost := s.revoking()
+		lost.SourceIsLost = true
+		s.want(lost, ``, ``)
+		s.want(s.revoking(), `change the password of the user app\nremove the user gone\nremove the ACL ALLOW User:app DESCRIBE on TOPIC t`,
+			`keeps 1 ACL.*User:both`)
+		s.destination.run("acl list", 0, `DENY +User:app`)
 		s.destination.Must(s.destination.clientOf("app", "new").Ping(s.source.Ctx))
-		s.destination.Must(s.destination.clientOf("local", "secret").Ping(s.source.Ctx))
+		s.destination.Must(s.destination.clientOf("both", "secret").Ping(s.source.Ctx))
+
+		s.source.addACL(allowed("app").Topics("t"), kadm.ACLPatternLiteral, kadm.OpDescribe)
+		s.want(s.revoking(), `add the ACL ALLOW User:app.*`, ``)
+		s.source.run("acl remove User:app --topic t", 0, ``)
+		s.want(s.revoking(), `remove the ACL ALLOW User:app.*`, ``)
+		s.destination.addACL(allowed("app").Topics("t"), kadm.ACLPatternLiteral, kadm.OpDescribe)
+		s.want(s.revoking(), ``, `keeps 2 ACLs`)
+	})
+}
+
+func TestRevocationClosesTheCopiesAndSparesMovedTopics(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		s := startAccessSites(t, securedWith("team"), securedWith())
+		s.source.addACL(allowed("backup").Topics("*"), kadm.ACLPatternLiteral, kadm.OpRead)
+		s.source.addACL(allowed("team").Topics("m"), kadm.ACLPatternPrefixed, kadm.OpRead)
+		s.want(s.revoking(), `(add the .*\n?){4}`, ``)
+		for _, line := range []string{"user delete team", "acl remove User:backup --topic *", "acl remove User:team --topic m --prefixed"} {
+			s.source.run(line, 0, ``)
+		}
+		o := s.revoking()
+		o.Moved.Topics = []string{"m1"}
+		s.want(o, `add the ACL ALLOW User:backup READ on TOPIC m1\n`+
+			`remove the ACL ALLOW User:backup READ on TOPIC \*\nremove the ACL ALLOW User:team DESCRIBE on TOPIC t`,
+			`deleted the user team, but the destination keeps it`)
+		s.want(o, ``, ``)
+		s.destination.Must(s.destination.clientOf("team", "secret").Ping(s.source.Ctx))
 	})
 }
 
@@ -61,8 +71,8 @@ func TestMovedUserFollowsTheSourceWhileItHasTheCopiedKeys(t *testing.T) {
 		const second = "app" + sasl.SecondPasswordSuffix
 		s := startAccessSites(t, securedWith("app", "own", "deleted"), securedWith())
 		s.want(s.revoking(), `(add the .*\n?)+`, ``)
-		moved := s.revoking("t")
-		moved.Moved.Topics, moved.Revocation.Copies = []string{"t"}, nil
+		moved := s.revoking()
+		moved.Moved.Topics, moved.Copies = []string{"t"}, nil
 		s.destination.setPassword("own", "mine")
 		s.destination.run("user delete deleted", 0, ``)
 		for _, name := range []string{"app", "own", "deleted"} {
@@ -95,29 +105,26 @@ func TestMovedUserFollowsTheSourceWhileItHasTheCopiedKeys(t *testing.T) {
 }
 
 // The operator creates the users of a source that reveals no passwords, and may give its clients other names.
-func TestCopyAccessRevokesUsersWhosePasswordsAreHidden(t *testing.T) {
+func TestCopyAccessKeepsUsersWhosePasswordsAreHidden(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
 		s := startAccessSites(t, securedWith("app", "reader"), securedWith("app", "renamed"))
 		s.source.addACL(allowed("reader").Clusters(), kadm.ACLPatternLiteral, kadm.OpDescribe, kadm.OpDescribeConfigs)
 		s.from = s.source.clientOf("reader", "secret")
 		s.want(s.revoking(), `(add the ACL .*\n?){3}`, `does not reveal the password of reader`)
 		s.source.run("user delete app", 0, ``)
-		s.want(s.revoking(), `remove the user app`, `keeps 1 ACL.*User:renamed`)
+		s.want(s.revoking(), ``, `keeps 1 ACL.*User:renamed`)
 	})
 }
 
-func TestCopyAccessKeepsWhatAnotherSourceHas(t *testing.T) {
+func TestCopyAccessKeepsWhatTheMirrorOfAnotherSourceHasCreated(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
 		s := startAccessSites(t, securedWith("app"), securedWith())
 		other := s.revoking()
-		other.Revocation.Source = "other"
+		other.Source = "other"
 		s.want(other, `(add the .*\n?){2}`, ``)
-		s.want(s.revoking(), ``, ``)
 		s.source.run("acl remove User:app --topic t", 0, ``)
-		o := s.revoking()
-		o.Revocation.OtherSources = []string{"other"}
-		s.want(o, ``, `another source has it too`)
-		s.want(s.revoking(), `remove the ACL ALLOW User:app.*`, ``)
+		s.want(s.revoking(), ``, `keeps 1 ACL`)
+		s.want(other, `remove the ACL ALLOW User:app.*`, ``)
 	})
 }
 
@@ -142,13 +149,16 @@ func TestMirrorRevokesByDefault(t *testing.T) {
 		old.run("acl remove User:early --topic t", 0, ``)
 		standby.follow("")
 		await("acl list", "User:late", false)
-		await("acl list", "User:early", false)
+		await("acl list", "User:early", true) // the destination has had it before the mirror
 
 		standby.run("topic delete "+transfer.AccessHistoryTopic+" --purge --execute", 0, ``)
 		time.Sleep(25 * time.Second)
 		old.run("user delete late", 0, ``)
-		await("user list", "late", false)
-		await("user list", "early", true) // it has the destination's own password
+		old.setPassword("next", "secret")
+		await("user list", "next", true)
+		await("user list", "late", true) // the operator has made the mirror forget it
+		old.run("user delete next", 0, ``)
+		await("user list", "next", false)
 	})
 }
 
@@ -171,19 +181,4 @@ func TestPromotionCopiesTheLastChangesOfAccess(t *testing.T) {
 		}
 		t.Run("run "+c.run+", promote "+c.promote, func(t *testing.T) { rig.Run(t, check) })
 	}
-}
-
-func TestMirrorKeepsWhatASourceOfOtherTopicsHas(t *testing.T) {
-	rig.Run(t, func(t *testing.T) {
-		old, standby := startSites(t, securedWith("app"), rig.Options{Users: securedWith().Users})
-		ofSecond := securedWith("app")
-		ofSecond.Topics[0].Name = "u"
-		second := &site{backedUp: standby.backedUp, other: &site{backedUp: startBackedUp(t, "", ofSecond)}}
-		_, stop := second.follow("")
-		log, _ := standby.follow("t")
-		time.Sleep(25 * time.Second)
-		stop()
-		old.run("acl remove User:app --topic t", 0, ``)
-		standby.Until("the mirror has seen the revocation", func() bool { return strings.Contains(log.String(), "another source has it too") })
-	})
 }

@@ -28,10 +28,9 @@ still create yourself.
 It leaves out aborted records, producer ids, transactional ids and delegation tokens. It copies audit
 logs, and topics that begin with __, only if you name them. Passwords need a source that runs gregor,
 and ALTER and CLUSTER_ACTION on its cluster.
-What the source revokes is removed from the destination within 10 s: users, passwords and ALLOW
-entries. The mirror remembers digests of them in the topic __gregor_mirror_access, so it keeps what
-you create in the destination. It also keeps what the mirror, the brokers or the clients of open
-topics may need, and its log names that. It revokes nothing if the source has lost all copied topics.
+The mirror removes the users, passwords and ALLOW entries that it has created, within 10 s after the
+source has revoked them. It stores digests of them in the topic __gregor_mirror_access. It keeps all
+others. It removes nothing if the source has lost all copied topics.
 --remove-access has no effect then either, nor if the destination has open topics or copies of another
 cluster that --exclude does not name.
 A registry without the topic _schemas is asked every 10 s, and its compatibility levels and deletions

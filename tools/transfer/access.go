@@ -17,9 +17,14 @@ import (
 // AccessOptions are the choices of CopyAccess.
 type AccessOptions struct {
 	Execute bool
-	// Revocation is nil if the destination keeps what the source has revoked.
-	Revocation *Revocation
-	// Remove also takes from the destination what the source has never had.
+	// History stores what mirrors have created in the destination (ownership.go). Source is the source's cluster id.
+	History *AccessHistory
+	Source  string
+	// Copies are the destination's closed topics of this source, sorted.
+	Copies []string
+	// SourceIsLost means that the source may have lost its users and ACLs, instead of revoking them. Nothing is then removed.
+	SourceIsLost bool
+	// Remove also takes from the destination what no mirror has created, unless its nodes or super users may need it.
 	Remove bool
 	// HasTopic chooses the topics whose ACLs are copied; nil means all.
 	HasTopic func(name string) bool
@@ -35,22 +40,20 @@ type AccessOptions struct {
 type accessCopy struct {
 	AccessOptions
 	source, destination *kgo.Client
+	owned               ownership
 
 	wanted     []acl.Binding // of the source
 	unreadACLs error
 	// hasMoved has an entry for each principal with a right on topics. It is true if one of these topics has moved.
 	hasMoved map[string]bool
 
-	present       []acl.Binding     // of the destination
-	settings      map[string]string // of a broker of the destination; nil until they are needed
-	hasAuthorizer bool              // the destination
+	present       []acl.Binding // of the destination
+	hasAuthorizer bool          // the destination
 	// vital has the principals that the copy itself or the destination's brokers may be.
 	vital map[string]bool
 	// areVitalSuper is set if no ACL gives them the rights that they have. No DENY then applies to them.
 	areVitalSuper bool
-	// vitalOwn and hasOwnTopics have the principals that are vital, or may use an open topic, by ACLs that no mirror has added.
-	vitalOwn, hasOwnTopics map[string]bool
-	// deleted has the principals of the users that the source has deleted, and that the destination keeps for its open topics.
+	// deleted has the principals of the users that the source has deleted, and that the destination keeps for its moved topics.
 	deleted map[string]bool
 
 	changes, toDo []string
@@ -61,6 +64,7 @@ type accessCopy struct {
 // part it goes on with the others. If nothing differs, it sends about ten requests and changes nothing.
 func CopyAccess(ctx context.Context, source, destination *kgo.Client, o AccessOptions) (changes, toDo []string, err error) {
 	c := &accessCopy{AccessOptions: o, source: source, destination: destination, deleted: map[string]bool{}}
+	c.owned = ownership{o.History, o.Source}
 	c.present, err = ACLs(ctx, destination)
 	c.hasAuthorizer = err == nil
 	if err != nil && !errors.Is(err, kerr.SecurityDisabled) {
@@ -73,16 +77,24 @@ func CopyAccess(ctx context.Context, source, destination *kgo.Client, o AccessOp
 	if o.Login != "" {
 		c.vital[principal.User+":"+o.Login] = true
 	}
-	var unreadHistory error
-	if o.Revocation != nil {
-		unreadHistory = o.Revocation.History.load(ctx)
-	}
-	c.findOwnPrincipals()
+	unreadHistory := o.History.load(ctx)
 	if v := vendorOf(ctx, source); v != nil {
 		c.leave("The %s cannot be read. Create users and ACLs for the clients that depend on them.", v.rights)
 	}
 	err = errors.Join(unreadHistory, c.copyUsers(ctx), c.copyQuotas(ctx), c.copyACLs(ctx)) // the last two may limit this client
+	if o.Execute {
+		err = errors.Join(err, o.History.Save(ctx))
+	}
 	return c.changes, c.toDo, err
+}
+
+// storeOwnership must succeed before the passwords or entries of these facts are created. Otherwise no later mirror
+// could revoke them.
+func (c *accessCopy) storeOwnership(ctx context.Context, facts []fact) error {
+	if !c.Execute {
+		return nil
+	}
+	return c.History.store(ctx, facts)
 }
 
 func (c *accessCopy) changed(format string, args ...any) {

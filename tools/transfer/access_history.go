@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -23,11 +24,11 @@ const AccessHistoryTopic = "__gregor_mirror_access"
 
 const (
 	factsPerRecord = 4096
-	// historyWait limits each read and write, so that access is still copied and revoked while the topic is unavailable.
+	// historyWait limits each read and write, so that access is still revoked while the topic is unavailable.
 	historyWait = 4 * time.Second
 )
 
-// fact is a digest of a statement such as "this source has had this ACL". It reveals neither names nor keys.
+// fact is a digest of a statement such as "this source gave the destination this ACL". It reveals neither names nor keys.
 type fact [16]byte
 
 func factOf(source, statement string, details ...any) fact {
@@ -35,9 +36,8 @@ func factOf(source, statement string, details ...any) fact {
 	return fact(sum[:])
 }
 
-// AccessHistory is the set of the ACLs and passwords that sources have had. It tells what a source has revoked from what the
-// operator has created in the destination. The set only grows, so any number of mirrors may write to it, also late or twice.
-// Only one goroutine may use it.
+// AccessHistory is the set of the facts about ownership. The set only grows, so any number of mirrors may write to it, also
+// late or twice. Only one goroutine may use it.
 type AccessHistory struct {
 	destination *kgo.Client
 	topicID     [16]byte // zero until the topic has been read
@@ -54,6 +54,7 @@ func NewAccessHistory(destination *kgo.Client) *AccessHistory {
 
 func (h *AccessHistory) has(f fact) bool { return h.stored[f] || h.unsaved[f] }
 
+// add records a fact that is true already. Save stores it.
 func (h *AccessHistory) add(f fact) {
 	if !h.stored[f] {
 		h.unsaved[f] = true
@@ -137,24 +138,35 @@ func (h *AccessHistory) readFrom(ctx context.Context, reader logread.Reader, fro
 	}
 }
 
-// Save stores the facts that CopyAccess has found. It creates the topic with the first fact.
+// Save stores the facts that CopyAccess has found.
 func (h *AccessHistory) Save(ctx context.Context) error {
-	if len(h.unsaved) == 0 || h.isPartial { // load has returned the error
+	if h.isPartial { // load has returned the error
 		return nil
+	}
+	return h.store(ctx, slices.Collect(maps.Keys(h.unsaved)))
+}
+
+// store returns nil when the facts are durable. It creates the topic with the first fact.
+func (h *AccessHistory) store(ctx context.Context, facts []fact) error {
+	if len(facts) == 0 {
+		return nil
+	}
+	if h.isPartial { // the facts may be about an entry's former life
+		return errors.New("no user or ACL is added until that topic can be read")
 	}
 	ctx, cancel := context.WithTimeout(ctx, historyWait)
 	defer cancel()
-	if err := h.save(ctx); err != nil {
+	if err := h.write(ctx, facts); err != nil {
 		return historyError(err)
 	}
-	for f := range h.unsaved {
+	for _, f := range facts {
 		h.stored[f] = true
+		delete(h.unsaved, f)
 	}
-	clear(h.unsaved)
 	return nil
 }
 
-func (h *AccessHistory) save(ctx context.Context) error {
+func (h *AccessHistory) write(ctx context.Context, facts []fact) error {
 	if h.topicID == [16]byte{} {
 		settings := map[string]*string{
 			prop.CleanupPolicy.Name(): new("delete"), prop.RetentionMs.Name(): new("-1"), prop.RetentionBytes.Name(): new("-1"),
@@ -167,7 +179,7 @@ func (h *AccessHistory) save(ctx context.Context) error {
 		h.topicID = created.TopicID
 	}
 	var all []byte
-	for f := range h.unsaved {
+	for _, f := range facts {
 		all = append(all, f[:]...)
 	}
 	for value := range slices.Chunk(all, factsPerRecord*len(fact{})) {
@@ -187,5 +199,5 @@ func (h *AccessHistory) save(ctx context.Context) error {
 }
 
 func historyError(err error) error {
-	return fmt.Errorf("revocations need the destination's topic %s: %w", AccessHistoryTopic, err)
+	return fmt.Errorf("the copying of users and ACLs needs the destination's topic %s: %w", AccessHistoryTopic, err)
 }

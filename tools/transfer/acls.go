@@ -61,7 +61,9 @@ func (c *accessCopy) copyACLs(ctx context.Context) error {
 	if c.unreadACLs != nil {
 		return c.unread("ACLs", "DESCRIBE", c.unreadACLs)
 	}
-	c.Revocation.rememberACLs(hadACL, c.wanted)
+	if len(c.wanted) > 0 {
+		c.History.add(factOf(c.Source, isFollowed))
+	}
 	wanted := slices.DeleteFunc(slices.Clone(c.wanted), func(a acl.Binding) bool {
 		return c.deleted[a.Principal] && a.Resource == onTopic && a.Permission == allow
 	})
@@ -79,30 +81,64 @@ func (c *accessCopy) addMissingACLs(ctx context.Context, wanted []acl.Binding) e
 		return nil
 	}
 	missing = c.copiable(ctx, missing)
-	var unsaved error
-	if c.Execute { // an entry is in the history first, so that a mirror that is killed now can revoke it later
-		c.Revocation.rememberACLs(gaveACL, missing)
-		unsaved = c.Revocation.save(ctx)
+	var facts []fact
+	for _, a := range missing {
+		if a.Permission == allow {
+			facts = append(facts, c.owned.aclFact(gaveACL, a))
+		}
 	}
-	for _, some := range acl.AdditionBatches(missing) {
+	if err := c.storeOwnership(ctx, facts); err != nil {
+		return err
+	}
+	return c.addACLs(ctx, missing)
+}
+
+func (c *accessCopy) addACLs(ctx context.Context, list []acl.Binding) error {
+	for _, some := range acl.AdditionBatches(list) {
 		if err := c.applyACLs(ctx, "add", some, acl.AddAll); err != nil {
 			return err
 		}
 	}
-	return unsaved
+	return nil
+}
+
+func (c *accessCopy) removeACLs(ctx context.Context, list []acl.Binding) error {
+	for _, some := range acl.RemovalBatches(list) {
+		if err := c.applyACLs(ctx, "remove", some, acl.RemoveAll); err != nil {
+			return err
+		}
+		for _, a := range some {
+			if c.Execute && c.owned.ownsACL(a) {
+				c.History.add(c.owned.aclFact(tookACL, a))
+			}
+		}
+	}
+	return nil
+}
+
+// isRevoked reports whether the mirror removes an entry that the source does not have. An entry of moved clients is
+// revoked only if it grants access to a copy too.
+func (c *accessCopy) isRevoked(a acl.Binding) bool {
+	grantsCopy := a.Resource == onTopic && coversAny(a, c.Copies)
+	return c.owned.ownsACL(a) && !c.SourceIsLost && (grantsCopy || !c.belongsToMoved(a))
 }
 
 func (c *accessCopy) removeExtraACLs(ctx context.Context, wanted []acl.Binding) error {
-	extra, err := c.revokeACLs(ctx, acl.Without(c.present, wanted))
-	if err != nil {
+	extra := acl.Without(c.present, wanted)
+	revoked := slices.DeleteFunc(slices.Clone(extra), func(a acl.Binding) bool { return !c.isRevoked(a) })
+	// The additions come first, so that the clients of moved topics have an entry at all times.
+	if err := c.addACLs(ctx, acl.Without(c.Moved.narrow(revoked), c.present)); err != nil {
 		return err
 	}
-	extra, err = c.ofChosenTopics(ctx, c.destination, extra, hasOnly)
+	if err := c.removeACLs(ctx, revoked); err != nil {
+		return err
+	}
+	extra, err := c.ofChosenTopics(ctx, c.destination, acl.Without(extra, revoked), hasOnly)
 	if err != nil {
 		return fmt.Errorf("the destination's topics: %w", err)
 	}
 	if c.Remove {
-		return c.removeACLs(ctx, extra)
+		return c.removeUnownedACLs(ctx, extra)
 	}
 	extra = slices.DeleteFunc(extra, func(a acl.Binding) bool {
 		return a.Permission == deny || c.vital[a.Principal] || c.belongsToMoved(a)
@@ -203,7 +239,7 @@ func (c *accessCopy) whyNotCopied(a acl.Binding, hasGroups bool) string {
 	return ""
 }
 
-func (c *accessCopy) removeACLs(ctx context.Context, extra []acl.Binding) error {
+func (c *accessCopy) removeUnownedACLs(ctx context.Context, extra []acl.Binding) error {
 	kept := map[string]bool{}
 	extra = slices.DeleteFunc(extra, func(a acl.Binding) bool {
 		if a.Permission == allow && c.vital[a.Principal] {
@@ -215,10 +251,5 @@ func (c *accessCopy) removeACLs(ctx context.Context, extra []acl.Binding) error 
 	for _, who := range slices.Sorted(maps.Keys(kept)) {
 		c.leave("%s keeps ACLs that the source does not have, because the mirror or the destination's brokers may need them.", who)
 	}
-	for _, some := range acl.RemovalBatches(extra) {
-		if err := c.applyACLs(ctx, "remove", some, acl.RemoveAll); err != nil {
-			return err
-		}
-	}
-	return nil
+	return c.removeACLs(ctx, extra)
 }

@@ -37,6 +37,20 @@ func (m Moved) principals(acls []acl.Binding) map[string]bool {
 	return hasMoved
 }
 
+// narrow returns an entry for each moved topic that one of the given entries covers.
+func (m Moved) narrow(list []acl.Binding) (narrow []acl.Binding) {
+	for _, a := range list {
+		for _, name := range m.Topics {
+			if a.Resource == onTopic && coversAny(a, []string{name}) {
+				one := a
+				one.Name, one.Pattern = name, literal
+				narrow = append(narrow, one)
+			}
+		}
+	}
+	return narrow
+}
+
 func (c *accessCopy) belongsToMoved(a acl.Binding) bool {
 	if a.Resource == onTopic {
 		return coversAny(a, c.Moved.Topics)

@@ -15,10 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/protocol/security/principal"
 	"github.com/gregorbroker/gregor/protocol/security/sasl"
 	"github.com/gregorbroker/gregor/tools/admin"
-	"github.com/gregorbroker/gregor/tools/admin/acl"
 	"github.com/gregorbroker/gregor/tools/admin/user"
 	"github.com/gregorbroker/gregor/tools/human"
 )
@@ -99,47 +97,6 @@ func Users(ctx context.Context, cl *kgo.Client) (map[string][]user.StoredCredent
 	return byUser(all), markUnavailable(ctx, cl, kmsg.DescribeUserSCRAMCredentials, err)
 }
 
-func (c *accessCopy) copyUsers(ctx context.Context) (failed error) {
-	wanted, err := Users(ctx, c.source)
-	if err != nil {
-		return c.unread("SCRAM users", "DESCRIBE", err)
-	}
-	removesAll := c.Remove && len(wanted) > 0 // a source without users may keep them elsewhere
-	if len(wanted) == 0 && c.Revocation == nil {
-		return nil
-	}
-	for _, credentials := range wanted {
-		c.Revocation.rememberPasswords(hadPassword, credentials)
-	}
-	if c.Execute { // a password is in the history first, so that a mirror that is killed now can revoke it later
-		failed = c.Revocation.save(ctx)
-	}
-	present, err := Users(ctx, c.destination)
-	if len(wanted) == 0 && errors.Is(err, kerr.ClusterAuthorizationFailed) { // this login cannot have copied a user
-		return failed
-	}
-	if err != nil {
-		return fmt.Errorf("the destination's users: %w", err)
-	}
-	names := slices.AppendSeq(slices.Collect(maps.Keys(wanted)), maps.Keys(present))
-	slices.Sort(names)
-	for _, name := range slices.Compact(names) {
-		owner := ownerOf(name)
-		isSecondPassword := name != owner && len(wanted[name]) > 0
-		if isSecondPassword && len(notAmong(present[owner], wanted[owner])) > 0 {
-			continue
-		}
-		if len(wanted[owner]) == 0 && slices.ContainsFunc(present[name], c.Revocation.isCopiedPassword) {
-			c.Revocation.rememberPasswords(lostUser, present[name])
-		}
-		isCopy := len(wanted[owner]) > 0 && slices.ContainsFunc(slices.Concat(present[owner], present[name]), c.Revocation.followsSource)
-		if err := c.copyUser(ctx, name, wanted[name], present[name], isCopy, removesAll); err != nil {
-			failed = errors.Join(failed, fmt.Errorf("user %s: %w", human.Text(name), err))
-		}
-	}
-	return failed
-}
-
 func mechanismsOf(credentials []user.StoredCredential) string {
 	var names []string
 	for _, c := range credentials {
@@ -152,75 +109,48 @@ func hasMechanism(list []user.StoredCredential, mechanism int8) bool {
 	return slices.ContainsFunc(list, func(c user.StoredCredential) bool { return c.Mechanism == mechanism })
 }
 
-// copyUser changes the credentials of one name. isCopy means that the source still has the user, and the destination has keys
-// of the source for that user. A user who has moved follows the source only that long.
-func (c *accessCopy) copyUser(ctx context.Context, name string, wanted, present []user.StoredCredential, isCopy, removesAll bool) error {
-	who := principal.User + ":" + ownerOf(name)
-	set, outdated := notAmong(wanted, present), notAmong(present, wanted)
-	hidesKeys := len(wanted) > 0 && wanted[0].Keys == nil
-	remove := c.revokedPasswords(ctx, outdated, wanted)
-	if removesAll && !hidesKeys && !c.mayBeVital(name) {
-		remove = outdated
+func (c *accessCopy) copyUsers(ctx context.Context) (failed error) {
+	wanted, err := Users(ctx, c.source)
+	if err != nil {
+		return c.unread("SCRAM users", "DESCRIBE", err)
 	}
-	isDeleted := len(wanted) == 0 && len(remove) > 0 && name == ownerOf(name)
-	hasMoved := c.mayHaveMoved(new(ownerOf(name)))
-	if hasMoved && isCopy {
-		set, remove = c.Revocation.withoutOwnChanges(set, remove)
+	if len(wanted) > 0 {
+		c.History.add(factOf(c.Source, isFollowed))
 	}
-	switch {
-	case len(set) == 0 && len(outdated) == 0, len(wanted) == 0 && len(remove) == 0 && !removesAll, ownerOf(name) == c.Login:
+	present, err := Users(ctx, c.destination)
+	if len(wanted) == 0 && errors.Is(err, kerr.ClusterAuthorizationFailed) { // this login cannot have copied a user
 		return nil
-	case isDeleted && (c.mayHaveMoved(&name) || c.hasOwnTopics[who]):
-		c.deleted[who] = true
-		c.leave("The source has deleted the user %s, but the destination keeps it, because it may use topics that are no copies.", name)
-		return nil
-	case hasMoved && !isCopy:
-		c.leave("The user %s differs on the source, and is not copied, because it may have moved with its topics.", name)
-		return nil
-	case hidesKeys && len(present) == 0:
-		c.leave("The source does not reveal the password of %s. Create that user in the destination, with %s.", name, mechanismsOf(wanted))
-		return nil
-	case hidesKeys:
-		set = nil
-	case len(outdated) == 0 && len(present) > 0 && present[0].Keys == nil: // its password may be another one
-		return nil
-	case len(remove) < len(outdated): // a copied password must not bypass the one that the destination keeps
-		set = nil
-		c.leave("The user %s keeps a password that the source does not have%s.", name, whyPasswordIsKept(removesAll))
 	}
-	change := "change the password of the user " + name
-	switch {
-	case len(set) == 0 && len(remove) == 0:
-		return nil
-	case len(remove) == 0:
-		change = "add the user " + name
-	case len(set) == 0 && len(remove) == len(present):
-		change = "remove the user " + name
+	if err != nil {
+		return fmt.Errorf("the destination's users: %w", err)
 	}
-	remove = slices.DeleteFunc(remove, func(old user.StoredCredential) bool { return hasMechanism(set, old.Mechanism) })
-	if c.Execute {
-		c.Revocation.rememberPasswords(gavePassword, set)
-		err := user.AlterStored(ctx, c.destination, set, remove)
-		if errors.Is(err, kerr.PolicyViolation) {
-			c.leave("The user %s is not copied: %v", name, err)
-			return nil
-		} else if err != nil {
-			return err
+	changes := userComparison{c, wanted, present}.changes()
+	var facts []fact
+	for _, change := range changes {
+		for _, key := range change.set {
+			facts = append(facts, c.owned.passwordFact(gavePassword, key))
 		}
 	}
-	c.changed("%s", change)
-	return nil
-}
-
-// mayBeVital is also true for a user that no ACL names. Brokers do not reveal their super users, which need none.
-func (c *accessCopy) mayBeVital(name string) bool {
-	who := principal.User + ":" + ownerOf(name)
-	return c.vital[who] || !slices.ContainsFunc(c.present, func(a acl.Binding) bool { return a.Principal == who })
-}
-
-func whyPasswordIsKept(removesAll bool) string {
-	if removesAll {
-		return ", because it may be a super user, the mirror's or the brokers'"
+	if failed = c.storeOwnership(ctx, facts); failed != nil { // removals need no new fact
+		changes = slices.DeleteFunc(changes, func(change userChange) bool { return len(change.set) > 0 })
 	}
-	return ""
+	for _, change := range changes {
+		switch err := c.alterUser(ctx, change); {
+		case errors.Is(err, kerr.PolicyViolation):
+			c.leave("The user %s is not copied: %v", change.name, err)
+		case err != nil:
+			failed = errors.Join(failed, fmt.Errorf("user %s: %w", human.Text(change.name), err))
+		default:
+			c.changed("%s", change.describe(present[change.name]))
+		}
+	}
+	return failed
+}
+
+func (c *accessCopy) alterUser(ctx context.Context, change userChange) error {
+	if !c.Execute {
+		return nil
+	}
+	isReplaced := func(old user.StoredCredential) bool { return hasMechanism(change.set, old.Mechanism) }
+	return user.AlterStored(ctx, c.destination, change.set, slices.DeleteFunc(slices.Clone(change.remove), isReplaced))
 }

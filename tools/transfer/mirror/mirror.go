@@ -38,7 +38,7 @@ type Options struct {
 	NoGroups            bool
 	Registry            *schema.Registry // of the source, for one that shows no topic _schemas; nil = none
 	Login               string           // of the destination's client, as in transfer.AccessOptions
-	// NoAccess leaves out ACLs, quotas and users. RemoveAccess also removes those that the source has never had.
+	// NoAccess leaves out ACLs, quotas and users. RemoveAccess also removes those that no mirror has created.
 	NoAccess, RemoveAccess bool
 	// Notice gets a line for the log. Several goroutines call it.
 	Notice func(line string)

@@ -140,7 +140,12 @@ func (m *Mirror) copyAccess(ctx context.Context, execute bool) (changes, toDo []
 	s := m.state.Load().survey
 	obstacle := s.obstacleToRemoval(destination.openTopics())
 	o := transfer.AccessOptions{Execute: execute, Remove: m.RemoveAccess && obstacle == "", Login: m.Login, ClientID: ClientID, Moved: moved}
-	o.Revocation = s.revocation(m.accessHistory, destination)
+	o.History, o.Source, o.SourceIsLost = m.accessHistory, s.source.id, s.isSourceLost()
+	for _, p := range destination.closedCopies() { // unlike the survey, it also has the topics that other mirrors copy
+		if p.origin.cluster == s.source.id {
+			o.Copies = append(o.Copies, p.name)
+		}
+	}
 	if !m.Topics.IsAll() || m.Topics.Exclude != nil {
 		o.HasTopic = m.Topics.Has
 	}
@@ -149,23 +154,6 @@ func (m *Mirror) copyAccess(ctx context.Context, execute bool) (changes, toDo []
 		toDo = append(toDo, "--remove-access has no effect, because "+obstacle)
 	}
 	return changes, toDo, err
-}
-
-// revocation returns nil if the source may have lost its users and ACLs, instead of revoking them.
-// Unlike the survey, the destination also has the topics that other mirrors copy.
-func (s *survey) revocation(history *transfer.AccessHistory, destination *site) *transfer.Revocation {
-	if s.isSourceLost() {
-		return nil
-	}
-	r := &transfer.Revocation{History: history, Source: s.source.id, Open: destination.openTopics()}
-	for _, p := range destination.closedCopies() {
-		if p.origin.cluster == s.source.id {
-			r.Copies = append(r.Copies, p.name)
-		} else if !slices.Contains(r.OtherSources, p.origin.cluster) {
-			r.OtherSources = append(r.OtherSources, p.origin.cluster)
-		}
-	}
-	return r
 }
 
 // obstacleToRemoval says why the destination may need access that the source does not have, or returns "".
