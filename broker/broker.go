@@ -26,6 +26,7 @@ import (
 	"github.com/gregorbroker/gregor/broker/replica"
 	"github.com/gregorbroker/gregor/broker/replica/authority"
 	"github.com/gregorbroker/gregor/broker/replica/follower"
+	"github.com/gregorbroker/gregor/broker/replica/holds"
 	"github.com/gregorbroker/gregor/broker/telemetry"
 	"github.com/gregorbroker/gregor/broker/tier"
 	"github.com/gregorbroker/gregor/controller/image"
@@ -113,7 +114,7 @@ type Broker struct {
 	txns          *coord.Transactions
 	shares        *coord.ShareStates
 	claims        *coord.Claims
-	queueStarts   *coord.QueueStarts
+	holds         *coord.Holds
 	lags          *lagSampler
 	readers       *sharegroup.Service // share groups that read from this broker
 	sessions      *fetchsession.Cache
@@ -185,7 +186,7 @@ func (b *Broker) newCoordinators(topics *forward.TopicCreator, producerIDs *forw
 	self := coord.Broker{Node: b.o.ID, Replicas: b.replicas, Image: b.Image, Config: b.config.Now, Now: b.o.Now, ExpiryTime: b.o.ExpiryTime, Tables: b.o.Tables}
 	b.shares = coord.NewShareStates(coord.ShareOptions{Broker: self, Dial: b.dialCoordinator("share"),
 		CreateTopic: func() { topics.Create([]string{ids.ShareStateTopic}, nil) }, Logger: log.Named(SharesLogger)})
-	b.queueStarts = coord.NewQueueStarts(self, b.shares)
+	b.holds = coord.NewHolds(self, b.shares, b.o.Links.Requests.Do, log.Named(SharesLogger))
 	b.claims = coord.NewClaims(self, b.dialCoordinator("claims"))
 	b.groups = coord.NewGroups(coord.GroupOptions{Broker: self, States: b.shares.Persister, Claims: b.claims.Send,
 		Dial: b.dialCoordinator("groups"), Logger: log.Named(GroupsLogger)})
@@ -216,7 +217,7 @@ func (b *Broker) newHandler(topics *forward.TopicCreator, producerIDs *forward.P
 			Impaired: b.replicas.Impairments.Findings, HasLease: b.replicas.HasLease, FormerMirrorSource: b.replicas.FormerMirrorSource},
 		Config: b.config, CheckConfig: o.CheckConfig, Forward: o.Links.Requests, ForwardElections: o.Links.Elections,
 		Topics: topics, InternalTopics: forward.NewInternalTopics(o.Links.Topics, o.Logger.Named(GroupsLogger)),
-		Groups: b.groups, ShareStates: b.shares, QueueStarts: b.queueStarts.Local, Quotas: b.quotas, Telemetry: b.telemetry,
+		Groups: b.groups, ShareStates: b.shares, Holds: b.holds, Quotas: b.quotas, Telemetry: b.telemetry,
 		ShareGroups: b.readers, Claims: b.claims.Receive, Loggers: o.Loggers, Authorizer: o.Authorizer, Auditor: o.Auditor,
 	})
 }
@@ -233,6 +234,7 @@ func (b *Broker) Publish(d *image.Delta, img *image.Image) {
 		b.limitClientState(b.config.Now())
 	}
 	b.recordStops(d) // before the replicas, which take over the partitions of these brokers
+	b.holds.Apply(d, img)
 	b.replicas.Apply(d, img)
 	b.groups.Apply(d, img)
 	b.shares.Apply(d, img)
@@ -277,5 +279,5 @@ func monotonicMs() int64 { return time.Since(bubble.Epoch).Milliseconds() }
 
 func ms(n int32) time.Duration { return time.Duration(n) * time.Millisecond }
 
-// QueuesByTopic returns the queues of each topic, as they were within the last minute.
-func (b *Broker) QueuesByTopic() coord.QueuesByTopic { return b.queueStarts.ByTopic() }
+// Holds returns the stored holds, and the start offsets of the queues as they were within the last minute.
+func (b *Broker) Holds() *holds.Table { return b.replicas.Held.Table() }

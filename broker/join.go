@@ -73,7 +73,7 @@ func (b *Broker) Join(ctx context.Context, caughtUp func() []image.Endpoint) err
 	if err := b.await(ctx, b.lifecycle.CaughtUp()); err != nil {
 		return err
 	}
-	b.queueStarts.Start()
+	b.holds.Start()
 	b.lags.start()
 	b.replicas.MarkStrays()
 	if b.tier != nil {

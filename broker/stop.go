@@ -66,7 +66,7 @@ func (b *Broker) UnlessHung(part func()) { b.replicas.Disks().StopUnlessHung(par
 func (b *Broker) StopServices() {
 	b.stopServices.Do(func() {
 		b.reach.stop()
-		b.queueStarts.Close()
+		b.holds.Close()
 		b.clientMetrics.Close()
 		b.schemas.Close()
 		b.stopRemoteStorage()

@@ -2,13 +2,16 @@ package node
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/broker/api"
+	"github.com/gregorbroker/gregor/broker/replica/holds"
 	"github.com/gregorbroker/gregor/controller/authz"
 	"github.com/gregorbroker/gregor/controller/image"
+	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -37,7 +40,8 @@ func (s *services) topicRoles(client *authz.Client, wanted []ids.TopicID) []exte
 	}
 	add(ids.SchemasTopic, extensions.RoleSchemas, "")
 	add(s.cfg.Values.String(prop.GregorAuditLogTopic), extensions.RoleAuditLog, "")
-	for name := range visible {
+	for name, id := range visible {
+		roles = append(roles, s.holdRoles(client, img, id, name)...)
 		if img.Configs.Topic(name)[prop.GregorMirrorSource.Name()] != "" {
 			add(name, extensions.RoleClosedCopy, "")
 		}
@@ -57,6 +61,27 @@ func (s *services) topicRoles(client *authz.Client, wanted []ids.TopicID) []exte
 	return roles
 }
 
+// holdRoles names each queue to the topic's owner, who needs the name to end its hold.
+func (s *services) holdRoles(client *authz.Client, img *image.Image, id ids.TopicID, name string) (roles []extensions.TopicRole) {
+	table := s.broker.Holds()
+	settings := holds.SettingsOf(configs.ResolveDefaults(configs.Topic, s.broker.Config().Now()).Overlay(img.Configs.Topic(name)))
+	for _, h := range table.Holders(id, name, settings) {
+		role := extensions.TopicRole{ID: id, Kind: extensions.RoleHeldLetters, LimitMs: h.LimitMs}
+		if h.Queue != "" {
+			role.Kind = extensions.RoleHeldJobs
+			role.IsDormant = table.Starts.IsComplete() && !slices.Contains(table.Starts.Queues(id), h.Queue)
+			isOwner := s.authorizer == nil || s.authorizer.Rules().Allows(client, kmsg.ACLOperationAlterConfigs, kmsg.ACLResourceTypeTopic, name)
+			if isOwner || mayDescribe(s.authorizer, client, kmsg.ACLResourceTypeGroup, h.Queue) {
+				role.Group = h.Queue
+			}
+		}
+		if !slices.Contains(roles, role) { // the client does not learn the number of hidden queues
+			roles = append(roles, role)
+		}
+	}
+	return roles
+}
+
 func (s *services) listHiddenQueues(in api.Incoming[[]ids.TopicID, []extensions.HiddenQueues]) {
 	client := new(api.ClientOf(in.Call))
 	go func() { in.Answer(s.hiddenQueues(client, in.Asked)) }()
@@ -64,7 +89,7 @@ func (s *services) listHiddenQueues(in api.Incoming[[]ids.TopicID, []extensions.
 
 // hiddenQueues lets the owner of a topic learn that a change would hurt the queue of another team, without its name.
 func (s *services) hiddenQueues(client *authz.Client, wanted []ids.TopicID) []extensions.HiddenQueues {
-	img, queues := s.broker.Image(), s.broker.QueuesByTopic()
+	img, starts := s.broker.Image(), s.broker.Holds().Starts
 	out := []extensions.HiddenQueues{}
 	isAnswered := map[ids.TopicID]bool{}
 	for _, id := range wanted {
@@ -74,7 +99,7 @@ func (s *services) hiddenQueues(client *authz.Client, wanted []ids.TopicID) []ex
 		}
 		isAnswered[id] = true
 		hasHidden, isOrdered := false, false
-		for group := range queues[id] {
+		for _, group := range starts.Queues(id) {
 			if !s.showsSettings(client, group) {
 				order := img.Configs.Of(image.Resource{Type: image.GroupResource, Name: group})[prop.GregorShareOrder.Name()]
 				hasHidden = true

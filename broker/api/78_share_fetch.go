@@ -49,10 +49,11 @@ type shareFetch struct {
 	access   *Authorizer
 	maxBytes int32 // fetch.max.bytes
 	quotas   *quota.Service
+	holds    Holds
 }
 
 func newShareFetch(p Parts) Handle {
-	h := &shareFetch{p.Replicas, p.ShareGroups, leaderHints{p.Node, p.Replicas}, p.Authorizer, p.Fetch.MaxBytes, p.Quotas}
+	h := &shareFetch{p.Replicas, p.ShareGroups, leaderHints{p.Node, p.Replicas}, p.Authorizer, p.Fetch.MaxBytes, p.Quotas, p.Holds}
 	if h.maxBytes == 0 {
 		h.maxBytes = defaultFetchMaxBytes
 	}

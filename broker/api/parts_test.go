@@ -17,6 +17,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/loglevels"
 	"github.com/gregorbroker/gregor/protocol/extensions"
+	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/sharegroup"
 )
 
@@ -34,10 +35,17 @@ func unusedParts(t testing.TB) Parts {
 		Topics: &forward.TopicCreator{}, InternalTopics: &forward.InternalTopics{}, Schemas: &registry.Store{},
 		Loggers: &loglevels.Levels{}, Groups: struct{ Groups }{}, Transactions: struct{ Transactions }{},
 		Telemetry: telemetry.New(1<<20, func() int64 { return 0 }, nil), ShareStates: struct{ ShareStates }{}, ShareGroups: &sharegroup.Service{},
-		QueueStarts: func() extensions.QueueStarts { return nil },
-		Claims:      func(_ claims.Request, done func(claims.Reply)) { done(claims.Reply{}) },
+		Holds:  noHolds{},
+		Claims: func(_ claims.Request, done func(claims.Reply)) { done(claims.Reply{}) },
 	}
 }
+
+// noHolds is for a cluster without queues.
+type noHolds struct{ Holds }
+
+func (noHolds) Local() extensions.QueueStarts               { return nil }
+func (noHolds) Lacking(string, []ids.TopicID) []ids.TopicID { return nil }
+func (noHolds) Want(string, ids.TopicID)                    {}
 
 // The test finds the parts by reflection, so it fails if Parts gets a field that New does not check.
 func TestMissingPartIsAnError(t *testing.T) {

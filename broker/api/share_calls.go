@@ -5,7 +5,16 @@ import (
 
 	"github.com/gregorbroker/gregor/groupcoord/claims"
 	"github.com/gregorbroker/gregor/protocol/extensions"
+	"github.com/gregorbroker/gregor/protocol/ids"
 )
+
+// Holds is implemented by *coord.Holds.
+type Holds interface {
+	Local() extensions.QueueStarts
+	Lacking(group string, topics []ids.TopicID) []ids.TopicID
+	Place(group string, topics []ids.TopicID) error
+	Want(group string, topic ids.TopicID)
+}
 
 // serveShareCalls registers the calls that brokers send each other about queues.
 func serveShareCalls(p *Parts) {
@@ -24,7 +33,7 @@ func serveShareCalls(p *Parts) {
 		p.Groups.ShareWorkers(in.Asked.Workers, in.Answer)
 	})
 	Serve(p.Calls, extensions.ListQueueStarts, func(in Incoming[extensions.None, extensions.QueueStarts]) {
-		in.Answer(p.QueueStarts())
+		in.Answer(p.Holds.Local())
 	})
 	type reminder = Incoming[extensions.WaitingLetters, extensions.None]
 	ServeWith(p.Calls, extensions.ResumeLetters, CallHandler[extensions.WaitingLetters, extensions.None]{

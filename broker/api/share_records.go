@@ -65,6 +65,7 @@ func (f *shareFetchCall) find() {
 		if p.err = p.replica.May(authority.LockRecords, epoch); p.err != nil {
 			continue
 		}
+		f.h.holds.Want(f.group, p.Topic)
 		p.owner = f.c.Owner()
 		p.options = replica.ReadOptions{CurrentEpoch: epoch, LastFetchedEpoch: ids.NoEpoch, Remote: true}
 		if f.settings.ReadCommitted {

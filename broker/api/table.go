@@ -22,7 +22,6 @@ import (
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/loglevels"
 	"github.com/gregorbroker/gregor/protocol/conn"
-	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/sharegroup"
 )
@@ -46,18 +45,18 @@ type Parts struct {
 	Topics           *forward.TopicCreator   // creates topics automatically
 	InternalTopics   *forward.InternalTopics // creates the internal topics of streams groups
 	Loggers          *loglevels.Levels
-	Groups           Groups                        // the group coordinator
-	Transactions     Transactions                  // the transaction coordinator
-	Authorizer       *Authorizer                   // nil: clients may do everything
-	Quotas           *quota.Service                // nil: clients have no limits
-	Producers        *fair.Table                   // nil: clients may have any number of producers
-	Telemetry        *telemetry.Service            // the metrics of clients
-	ShareStates      ShareStates                   // the share-state coordinator
-	ShareGroups      *sharegroup.Service           // the share groups that read from this broker
-	Claims           claims.Send                   // handles the requests of other brokers about claims
-	QueueStarts      func() extensions.QueueStarts // of the share-state coordinator
-	Auditor          RequestAuditor                // records administrative requests; it may be nil
-	Calls            *Calls                        // gets the broker's calls; nil if the node adds none of its own
+	Groups           Groups              // the group coordinator
+	Transactions     Transactions        // the transaction coordinator
+	Authorizer       *Authorizer         // nil: clients may do everything
+	Quotas           *quota.Service      // nil: clients have no limits
+	Producers        *fair.Table         // nil: clients may have any number of producers
+	Telemetry        *telemetry.Service  // the metrics of clients
+	ShareStates      ShareStates         // the share-state coordinator
+	ShareGroups      *sharegroup.Service // the share groups that read from this broker
+	Claims           claims.Send         // handles the requests of other brokers about claims
+	Holds            Holds
+	Auditor          RequestAuditor // records administrative requests; it may be nil
+	Calls            *Calls         // gets the broker's calls; nil if the node adds none of its own
 	// CheckConfig returns an error if a changed configuration has listeners, certificates or logins that cannot be used.
 	CheckConfig func(*configs.Values) error
 
@@ -90,7 +89,7 @@ func (p Parts) missing() (names []string) {
 		{"ShareStates", p.ShareStates},
 		{"ShareGroups", p.ShareGroups},
 		{"Claims", p.Claims},
-		{"QueueStarts", p.QueueStarts},
+		{"Holds", p.Holds},
 	} {
 		if v := reflect.ValueOf(part.value); !v.IsValid() || (v.Kind() == reflect.Pointer || v.Kind() == reflect.Func) && v.IsNil() {
 			names = append(names, part.name)

@@ -53,6 +53,7 @@ type Query struct {
 	NowMs         int64 // for the Schedule
 	RetentionMs   int64 `json:",omitempty"` // of the topic, for the Schedule; 0 or less for no limit
 	IsHeld        bool  `json:",omitempty"` // for the Outlook
+	HeldMs        int64 `json:",omitempty"` // for the Outlook
 }
 
 // Result answers a Query.
@@ -136,7 +137,7 @@ func (c *Counter) countOne(q *Query, steps int) Result {
 	records, next := count(x.spans, unfinished, s.scan)
 	correction, outlook := x.future.examine(q, ranges, unfinished)
 	outlook.First = min(outlook.First, firstRecord(next, unfinished, end))
-	outlook.IsHeld = q.IsHeld
+	outlook.IsHeld, outlook.HeldMs = q.IsHeld, q.HeldMs
 	result := Result{Records: max(0, records+correction), Outlook: &outlook}
 	if truncated {
 		result.TruncatedStart = &q.Ranges[0].From

@@ -2,7 +2,6 @@ package coord
 
 import (
 	"context"
-	"slices"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -10,10 +9,8 @@ import (
 
 	"github.com/gregorbroker/gregor/broker/backlog"
 	"github.com/gregorbroker/gregor/broker/replica"
-	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/groupcoord"
 	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
-	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
@@ -51,9 +48,12 @@ func (l *logEnds) lookUp(ctx context.Context, backlogs []deliverystate.Backlog) 
 		own := groups.own(b.Group)
 		query := backlog.Query{Backlog: b, ReadCommitted: own[prop.ShareIsolationLevel.Name()] == "read_committed",
 			Schedule: scheduleOf(own), NowMs: l.Now().UnixMilli()}
-		query.IsHeld = isQueue(own) && l.Config().IsRetentionDefault(img.Configs.Topic(t.Name))
-		if query.Schedule.On() && !query.IsHeld {
-			query.RetentionMs = l.retentionMs(img, t.Name)
+		keptMs, isHeld := l.keptMs(img, t, b.Group)
+		if isHeld {
+			query.IsHeld, query.HeldMs = keptMs < 0, max(keptMs, 0)
+		}
+		if query.Schedule.On() {
+			query.RetentionMs = keptMs
 		}
 		q.queries = append(q.queries, query)
 		q.partitions, q.results = append(q.partitions, ids.TopicPartition{Topic: t.Name, Partition: b.Partition}), append(q.results, &out[i])
@@ -71,16 +71,6 @@ func (l *logEnds) lookUp(ctx context.Context, backlogs []deliverystate.Backlog) 
 	}
 	all.Wait()
 	return out
-}
-
-// retentionMs returns the age at which a topic deletes its records, or -1.
-func (l *logEnds) retentionMs(img *image.Image, topic string) int64 {
-	own := img.Configs.Of(image.Resource{Type: image.TopicResource, Name: topic})
-	settings := configs.ResolveDefaults(configs.Topic, l.Config()).Overlay(own)
-	if !slices.Contains(settings.List(prop.CleanupPolicy), "delete") {
-		return -1
-	}
-	return settings.Long(prop.RetentionMs)
 }
 
 // awaitLocal calls readLocal, but sets no result if ctx ends first, because a disk may hang.

@@ -82,7 +82,7 @@ func (d *DeadLetters) write(w *sharegroup.LetterWrite) sharegroup.LetterResult {
 	b.source.copies = strings.EqualFold(own[prop.ErrorsDeadletterqueueCopyRecordEnable.Name()], "true")
 	limit := d.Config().Long(prop.GregorShareDeadLettersTimeoutMs)
 	isLast := w.Last || limit >= 0 && w.WaitedMs >= limit
-	b.needsCopies = b.source.copies && isQueue(own) && !isLast
+	b.needsCopies = b.source.copies && configs.IsQueue(own) && !isLast
 	err = d.checkName(topic, source.TP().Topic)
 	giveUp := errors.Is(err, errNoLetterTopic)
 	if err == nil {

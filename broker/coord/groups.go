@@ -108,7 +108,7 @@ func NewGroups(o GroupOptions) *Groups {
 func (g shareGroups) queue(group string) sharemembers.Queue {
 	own := g.own(group)
 	reset := own[prop.ShareAutoOffsetReset.Name()]
-	return sharemembers.Queue{Exists: isQueue(own), SkipsRecords: reset != "" && reset != "earliest"}
+	return sharemembers.Queue{Exists: configs.IsQueue(own), SkipsRecords: reset != "" && reset != "earliest"}
 }
 
 // LogEnds asks the leaders of partitions for their log ends, and for the records in the backlogs of share groups.

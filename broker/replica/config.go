@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/gregorbroker/gregor/broker/replica/holds"
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/configs"
@@ -18,8 +19,7 @@ type TopicConfig struct {
 	MinISR  int          // min.insync.replicas
 	Unclean bool         // unclean.leader.election.enable
 	Schemas *SchemaRules // nil without validation
-	// TakesLetters is errors.deadletterqueue.group.enable.
-	TakesLetters bool
+	Holds   holds.Settings
 	// LeaderThrottled and FollowerThrottled are {leader,follower}.replication.throttled.replicas.
 	LeaderThrottled, FollowerThrottled throttledReplicas
 }
@@ -34,7 +34,7 @@ type topicDefaults struct {
 
 func newTopicDefaults(broker *configs.Values) *topicDefaults {
 	d := &topicDefaults{broker: broker, values: configs.ResolveDefaults(configs.Topic, broker)}
-	d.shared = d.resolve(nil)
+	d.shared = typedConfig(d.values)
 	return d
 }
 
@@ -42,13 +42,7 @@ func (d *topicDefaults) config(overrides map[string]string) *TopicConfig {
 	if len(overrides) == 0 {
 		return d.shared
 	}
-	return d.resolve(overrides)
-}
-
-func (d *topicDefaults) resolve(overrides map[string]string) *TopicConfig {
-	c := typedConfig(d.values.Overlay(overrides))
-	c.Log.IsRetentionDefault = d.broker.IsRetentionDefault(overrides)
-	return c
+	return typedConfig(d.values.Overlay(overrides))
 }
 
 // topicConfig resolves the configuration of a topic.
@@ -90,6 +84,7 @@ func typedConfig(v *configs.Values) *TopicConfig {
 		Sync:                 v.Bool(prop.GregorFsyncEnable),
 		RetentionBytes:       v.Long(prop.RetentionBytes),
 		RetentionMs:          v.Long(prop.RetentionMs),
+		CountsFromArrival:    v.Bool(prop.GregorRetentionFromArrival),
 		FileDeleteDelayMs:    v.Long(prop.FileDeleteDelayMs),
 		DeleteRetentionMs:    v.Long(prop.DeleteRetentionMs),
 		MinCompactionLagMs:   v.Long(prop.MinCompactionLagMs),
@@ -109,7 +104,7 @@ func typedConfig(v *configs.Values) *TopicConfig {
 	}
 	c.Recompress, c.Codec, c.CompressionLevel = compression(v)
 	return &TopicConfig{Log: c, MinISR: int(v.Int(prop.MinInsyncReplicas)), Unclean: v.Bool(prop.UncleanLeaderElectionEnable), Schemas: schemaRules(v),
-		TakesLetters:    v.Bool(prop.ErrorsDeadletterqueueGroupEnable),
+		Holds:           holds.SettingsOf(v),
 		LeaderThrottled: v.List(prop.LeaderReplicationThrottledReplicas), FollowerThrottled: v.List(prop.FollowerReplicationThrottledReplicas)}
 }
 

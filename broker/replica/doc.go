@@ -8,7 +8,7 @@
 //	core.go, isr.go, high_watermark.go         pure decisions: role, ISR, high watermark
 //	apply_metadata.go                          applies the metadata image to the partitions
 //	config.go                                  the configuration of topics
-//	held_records.go                            the records that the default retention keeps for queues
+//	held_records.go                            the records that the retention keeps for queues
 //	stats.go, throughput.go, incidents.go      metrics; log lines about lost records and redundancy
 //
 // Requests:

@@ -10,9 +10,10 @@ import (
 	"github.com/gregorbroker/gregor/broker/replica/holds"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/hold"
 )
 
-// HeldRecords keeps a retention that nobody has chosen from deleting unfinished jobs and dead letters. It implements
+// HeldRecords keeps the retention by time from deleting unfinished jobs and dead letters. It implements
 // logdir.Holds, and is safe for concurrent use.
 type HeldRecords struct {
 	m     *Manager
@@ -24,26 +25,29 @@ type HeldRecords struct {
 
 func newHeldRecords(m *Manager) *HeldRecords {
 	h := &HeldRecords{m: m, held: map[*Partition]extensions.HeldRecords{}}
-	h.table.Store(&holds.Table{})
+	h.table.Store(&holds.Table{Stored: &holds.Stored{}, Starts: &holds.Starts{}})
 	return h
 }
 
-// SetTable replaces the start offsets of the queues.
+// SetTable replaces the holds and the start offsets of the queues.
 func (h *HeldRecords) SetTable(t *holds.Table) { h.table.Store(t) }
 
-func (h *HeldRecords) find(p *Partition) (ids.Offset, extensions.Hold) {
-	if p.topic.settings().TakesLetters {
-		return 0, extensions.Hold{Reason: extensions.HoldsLetters}
-	}
-	return h.table.Load().Find(ids.TopicIDPartition{Topic: p.TopicID(), Partition: p.TP().Partition}, p.EpochHistory)
+// Table returns the argument of SetTable.
+func (h *HeldRecords) Table() *holds.Table { return h.table.Load() }
+
+func (h *HeldRecords) find(p *Partition) (hold.Set, extensions.Hold) {
+	id := ids.TopicIDPartition{Topic: p.TopicID(), Partition: p.TP().Partition}
+	return h.table.Load().Find(id, p.TP().Topic, p.topic.settings().Holds, p.EpochHistory)
 }
 
-// HeldFrom implements logdir.Holds.
-func (h *HeldRecords) HeldFrom(tp ids.TopicPartition) (from ids.Offset) {
-	if p, err := h.m.Get(tp); err == nil {
-		from, _ = h.find(p)
+// Of implements logdir.Holds.
+func (h *HeldRecords) Of(tp ids.TopicPartition) hold.Set {
+	p, err := h.m.Get(tp)
+	if err != nil {
+		return holds.Everything()
 	}
-	return from
+	set, _ := h.find(p)
+	return set
 }
 
 // ReportHeld implements logdir.Holds.

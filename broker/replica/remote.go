@@ -7,10 +7,10 @@ import (
 	"math"
 
 	"github.com/gregorbroker/gregor/broker/replica/authority"
-	"github.com/gregorbroker/gregor/broker/replica/holds"
 	"github.com/gregorbroker/gregor/broker/replica/integrity"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/epochs"
+	"github.com/gregorbroker/gregor/storage/hold"
 	"github.com/gregorbroker/gregor/storage/partlog"
 	"github.com/gregorbroker/gregor/storage/remote"
 	"github.com/gregorbroker/gregor/storage/remote/catalog"
@@ -90,8 +90,8 @@ type TierState struct {
 	Segments []partlog.SegmentInfo // the active one is the last
 	// The limits of the local retention are negative if there are none.
 	LocalRetentionMs, LocalRetentionBytes int64
-	// HeldFrom is the first offset that the total retention by time must keep.
-	HeldFrom ids.Offset
+	// Held is what the total retention by time must keep.
+	Held hold.Set
 	// A leader with a Doubt serves nobody until ContinueRemote is called.
 	Doubt integrity.Doubt
 	// LacksTransactions means that the replica needs a call of SetRemoteTransactions.
@@ -102,13 +102,13 @@ type TierState struct {
 	truncations int64
 }
 
-// SegmentTimes returns the partlog.Log.SegmentTimestamp of one of the Segments, and its arrival if the default retention
+// SegmentTimes returns the partlog.Log.SegmentTimestamp of one of the Segments, and its arrival if the retention
 // depends on that, or else math.MaxInt64. The error is partlog.ErrChanged if the state is out of date.
 func (s *TierState) SegmentTimes(base ids.Offset) (timestamp, arrival int64, err error) {
 	timestamp, err = s.log.SegmentTimestamp(base)
 	arrival = math.MaxInt64
 	isTooOld := s.partition.m.opts.Clock()-timestamp > s.log.Config().RetentionMs
-	if err == nil && isTooOld && s.IsRetentionDefault() {
+	if err == nil && isTooOld && s.log.Config().CountsFromArrival {
 		arrival, err = s.log.SegmentArrival(base)
 	}
 	switch {
@@ -119,9 +119,6 @@ func (s *TierState) SegmentTimes(base ids.Offset) (timestamp, arrival int64, err
 	}
 	return timestamp, arrival, nil
 }
-
-// IsRetentionDefault is partlog.Config.IsRetentionDefault.
-func (s *TierState) IsRetentionDefault() bool { return s.log.Config().IsRetentionDefault }
 
 // ReportHeld is HeldRecords.ReportHeld.
 func (s *TierState) ReportHeld(bytes int64) { s.partition.m.Held.report(s.partition, bytes) }
@@ -149,9 +146,7 @@ func (p *Partition) TierState() (s TierState, err error) {
 	}
 	s.End, s.Epochs, s.LacksTransactions = s.log.EndOffset(), s.log.EpochHistory(), s.log.LacksRemoteTransactions()
 	s.LocalRetentionMs, s.LocalRetentionBytes = s.log.Config().LocalRetentionMs, s.log.Config().LocalRetentionBytes
-	if s.HeldFrom = holds.None; s.log.Config().IsRetentionDefault {
-		s.HeldFrom, _ = p.m.Held.find(p)
-	}
+	s.Held, _ = p.m.Held.find(p)
 	if s.log.TruncationCount() != s.truncations || p.role.Load().epoch != s.Epoch {
 		return s, fmt.Errorf("%w: the log or its leader has changed meanwhile", ErrNotLeader)
 	}

@@ -90,6 +90,7 @@ const (
 	purgeTask
 	groupsTask
 	rulesTask
+	holdsTask
 	periodicTaskCount
 )
 
@@ -115,7 +116,12 @@ func (c *core) scheduleTasks(now int64) {
 	c.checkGroupsSoon(now)
 	c.tasks[rulesTask] = periodicTask{name: "warn-of-ignored-rules", every: warningInterval, decide: decide.WarnOfIgnoredRules}
 	c.tasks[rulesTask].schedule(now)
+	c.tasks[holdsTask] = periodicTask{name: "update-holds", every: holdsInterval, decide: decide.UpdateHolds}
+	c.tasks[holdsTask].schedule(now)
 }
+
+// holdsInterval is the time in ms between two runs of decide.UpdateHolds.
+const holdsInterval = 60_000
 
 // checkGroupsSoon schedules updateGroupsFeature, if ACLs name groups or have named them.
 func (c *core) checkGroupsSoon(now int64) {

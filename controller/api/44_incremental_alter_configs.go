@@ -6,6 +6,7 @@ import (
 	"github.com/gregorbroker/gregor/controller/audit"
 	"github.com/gregorbroker/gregor/controller/authz"
 	"github.com/gregorbroker/gregor/controller/decide"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -15,7 +16,12 @@ import (
 // about all other resources.
 func (s *Server) incrementalAlterConfigs() handle {
 	others := command(s.parts.Active, decide.IncrementalAlterConfigs)
+	placeHolds := command(s.parts.Active, decide.PlaceHolds)
 	return typed(func(r *request, req *kmsg.IncrementalAlterConfigsRequest) {
+		if extensions.PlaceHoldsTag.In(&req.UnknownTags) {
+			placeHolds(r)
+			return
+		}
 		var done []kmsg.IncrementalAlterConfigsResponseResource
 		req.Resources = slices.DeleteFunc(req.Resources, func(q kmsg.IncrementalAlterConfigsRequestResource) bool {
 			if q.ResourceType != kmsg.ConfigResourceTypeBrokerLogger {

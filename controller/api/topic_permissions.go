@@ -201,6 +201,9 @@ func alterConfigsPermission(r *request) *decide.Error {
 
 func incrementalAlterConfigsPermission(r *request) *decide.Error {
 	req := r.body.(*kmsg.IncrementalAlterConfigsRequest)
+	if extensions.PlaceHoldsTag.In(&req.UnknownTags) {
+		return onCluster(kmsg.ACLOperationClusterAction)(r)
+	}
 	type resource = kmsg.IncrementalAlterConfigsRequestResource
 	denied := removeDenied(&req.Resources, func(q *resource) resourceID { return resourceID{q.ResourceType, q.ResourceName} }, func(q *resource) bool {
 		return r.deniesAlterConfigs(q.ResourceType, q.ResourceName)

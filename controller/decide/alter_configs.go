@@ -263,7 +263,14 @@ func (e *Env) alter(d *Decision, rules *topicRules, res image.Resource, changes,
 	if err := e.checkDeadLetters(res, current, all); err != nil {
 		return err
 	}
-	for _, s := range slices.Concat(changes, removed) {
+	settings, err := e.markQueue(res, current, all, slices.Concat(changes, removed))
+	if err != nil {
+		return err
+	}
+	if res.Type == image.TopicResource {
+		rules.limitLetters(d, e.Image.Topics.ByName(res.Name).ID, res.Name, current, all)
+	}
+	for _, s := range settings {
 		d.add(&records.ConfigRecord{ResourceType: res.Type, ResourceName: res.Name, Name: s.name, Value: s.value}, 0)
 		noteFormerClaimer(d, res, s)
 	}

@@ -156,6 +156,9 @@ func (e *Env) createTopic(d *Decision, rules *topicRules, t *kmsg.CreateTopicsRe
 		p.LeaderEpoch = max(firstEpoch, identity.Epoch)
 		d.add(p.Record(id, int32(i), e.mv(), e.elr()), e.mv().PartitionVersion())
 	}
+	if identity.ID.IsZero() {
+		rules.limitLetters(d, id, t.Topic, nil, overrides)
+	}
 	result.TopicID = id
 	result.NumPartitions, result.ReplicationFactor = int32(len(parts)), int16(len(parts[0].Replicas))
 	result.Configs = e.describeTopic(overrides)
@@ -324,12 +327,12 @@ func (e *Env) placeManually(t *kmsg.CreateTopicsRequestTopic) ([]*image.Partitio
 func (e *Env) describeTopic(overrides map[string]string) []kmsg.CreateTopicsResponseTopicConfig {
 	var out []kmsg.CreateTopicsResponseTopicConfig
 	for _, def := range configs.All(configs.Topic) {
-		if _, set := overrides[def.Name]; def.Internal && !set {
-			continue
-		}
 		c := kmsg.NewCreateTopicsResponseTopicConfig()
 		c.Name, c.IsSensitive = def.Name, def.Sensitive
 		c.Value, c.Source = e.topicValue(def, overrides)
+		if def.Internal && c.Source == sourceDefault {
+			continue
+		}
 		if def.Name == minISRKey {
 			if *c.Value == configs.AutomaticMinISR {
 				c.Source = sourceDefault

@@ -2,12 +2,14 @@ package decide
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/controller/records"
+	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -16,7 +18,35 @@ import (
 // Any broker may come to lead a partition of a share group. A broker that does not know the group's order, delay or
 // transactions would ignore them without an error.
 
-func isQueueSetting(name string) bool { return strings.HasPrefix(name, "gregor.share.") }
+func isQueueSetting(name string) bool { return strings.HasPrefix(name, configs.QueueKeyPrefix) }
+
+var queueMarkerKey = prop.GregorShareQueue.Name()
+
+// markQueue returns the changes of a resource, such that a group with an option has gregor.share.queue=true. A marked
+// queue relies on its stored holds. So only PlaceHolds marks an old queue, and none is marked while a broker stores no holds.
+func (e *Env) markQueue(res image.Resource, before, after map[string]string, changes []setting) ([]setting, *Error) {
+	if res.Type != image.GroupResource {
+		return changes, nil
+	}
+	_, namesMarker := after[queueMarkerKey]
+	hasOption, isMarked := configs.HasQueueOption(after), configs.IsMarkedQueue(after)
+	mayMark := configs.IsMarkedQueue(before) || !configs.IsUnmarkedQueue(before) && e.Image.Cluster.StoreHolds()
+	switch {
+	case hasOption && namesMarker && !isMarked:
+		return nil, errorf(kerr.InvalidConfig, "A group with other gregor.share keys is a queue: set %s=true, or remove those keys.", queueMarkerKey)
+	case !hasOption && isMarked && !mayMark:
+		return nil, errorf(kerr.InvalidConfig, "%s cannot be set during an upgrade: try again a minute after the last node's restart.", queueMarkerKey)
+	case !hasOption || isMarked && mayMark:
+		return changes, nil
+	}
+	changes = slices.DeleteFunc(changes, func(s setting) bool { return s.name == queueMarkerKey })
+	if _, hadMarker := before[queueMarkerKey]; !mayMark && hadMarker {
+		changes = append(changes, setting{name: queueMarkerKey})
+	} else if mayMark && !configs.IsMarkedQueue(before) {
+		changes = append(changes, setting{queueMarkerKey, new("true")})
+	}
+	return changes, nil
+}
 
 // checkQueueSetting refuses to set such a key while a broker that ignores it is registered. A fenced broker counts,
 // because it may return at any time.
@@ -48,11 +78,8 @@ func queueWarning(all *image.Configs, id ids.NodeID, broker extensions.Registrat
 	}
 	var groups []string
 	all.EachOf(image.GroupResource, func(group string, values map[string]string) {
-		for _, name := range sortedNames(values) {
-			if isQueueSetting(name) {
-				groups = append(groups, group)
-				return
-			}
+		if configs.IsQueue(values) {
+			groups = append(groups, group)
 		}
 	})
 	if len(groups) == 0 {

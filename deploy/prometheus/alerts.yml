@@ -294,7 +294,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "Over 1 GiB of {{ $labels.topic }} exceed the default retention, and are kept: {{ $labels.reason }} {{ $labels.sharegroup }}"
+          summary: "Over 1 GiB of {{ $labels.topic }} exceed retention.ms, and are kept: {{ $labels.reason }} {{ $labels.sharegroup }}"
           runbook: docs/guide/troubleshooting.md#groups-and-queues
       - alert: GregorDeadLettersWait
         expr: sum by (job, sharegroup) (gregor_sharegroup_dead_letters_waiting) > 0

@@ -434,7 +434,7 @@ tests:
         eval_time: 20m
         exp_alerts:
           - exp_labels: {job: bad, sharegroup: senders, topic: mails, reason: jobs, severity: warning}
-            exp_annotations: {summary: "Over 1 GiB of mails exceed the default retention, and are kept: jobs senders", runbook: "docs/guide/troubleshooting.md#groups-and-queues"}
+            exp_annotations: {summary: "Over 1 GiB of mails exceed retention.ms, and are kept: jobs senders", runbook: "docs/guide/troubleshooting.md#groups-and-queues"}
   - name: GregorDeadLettersWait
     interval: 1m
     input_series:

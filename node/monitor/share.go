@@ -51,9 +51,9 @@ func ShareGroups(each func(func(extensions.ShareStats)), name func(ids.TopicID) 
 	}
 }
 
-// HeldRecords returns the metric of the records that the default retention keeps for queues.
+// HeldRecords returns the metric of the records that holds keep for queues.
 func HeldRecords(list func() []extensions.HeldRecords) Source {
-	const help = "Size of the records that exceed the default retention, and are kept. " +
+	const help = "Size of the records that exceed retention.ms, and are kept. " +
 		"The reason is jobs, dead-letters, or unknown while a coordinator has not answered."
 	return func(p *Page) {
 		for _, r := range list() {

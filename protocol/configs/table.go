@@ -106,6 +106,8 @@ var topicSynonyms = map[string]string{
 	"flush.messages":                  "log.flush.interval.messages",
 	"flush.ms":                        "log.flush.interval.ms",
 	"gregor.fsync.enable":             "gregor.fsync.enable",
+	"gregor.retention.from.arrival":   "gregor.retention.from.arrival",
+	"gregor.retention.hold.ms":        "gregor.retention.hold.ms",
 	"index.interval.bytes":            "log.index.interval.bytes",
 	"local.retention.bytes":           "log.local.retention.bytes",
 	"local.retention.ms":              "log.local.retention.ms",

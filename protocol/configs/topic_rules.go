@@ -91,12 +91,26 @@ func (r SettingRule) Allows(value any) bool {
 	})
 }
 
+// Highest returns the highest value that the rule allows, or nil if a range has no upper end.
+func (r SettingRule) Highest() (highest any) {
+	for _, x := range r.ranges {
+		if x.high == nil {
+			return nil
+		}
+		if highest == nil || r.compare(x.high, highest) > 0 {
+			highest = x.high
+		}
+	}
+	return highest
+}
+
 // compare orders two values of the rule's key. A negative retention is unlimited, and so the highest.
 func (r SettingRule) compare(a, b any) int {
 	switch a := a.(type) {
 	case int64:
 		switch r.Key.Name {
-		case prop.RetentionMs.Name(), prop.RetentionBytes.Name(), prop.LocalRetentionMs.Name(), prop.LocalRetentionBytes.Name():
+		case prop.RetentionMs.Name(), prop.RetentionBytes.Name(), prop.LocalRetentionMs.Name(), prop.LocalRetentionBytes.Name(),
+			prop.GregorRetentionHoldMs.Name():
 			return cmp.Compare(uint64(max(a, -1)), uint64(max(b.(int64), -1)))
 		}
 		return cmp.Compare(a, b.(int64))

@@ -215,12 +215,6 @@ func (v *Values) family(name string) int64 {
 // unlimited.
 func (v *Values) RetentionMs() int64 { return max(v.Family(prop.LogRetentionMs), -1) }
 
-// IsRetentionDefault reports whether neither a broker's configuration v nor a topic's own keys choose a retention by time.
-func (v *Values) IsRetentionDefault(topic map[string]string) bool {
-	_, isChosen := topic[prop.RetentionMs.Name()]
-	return !isChosen && !v.IsSet(prop.LogRetentionMs) && !v.IsSet(prop.LogRetentionMinutes) && !v.IsSet(prop.LogRetentionHours)
-}
-
 // LogDirs returns log.dirs, or log.dir if log.dirs is not set.
 func (v *Values) LogDirs() []string {
 	if dirs := v.List(prop.LogDirs); dirs != nil {

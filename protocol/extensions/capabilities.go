@@ -36,6 +36,8 @@ func Supports[N Node](node N, c Capability[N]) bool { return node.announces(c.si
 var (
 	// Gregor means that a registered node runs gregor, and not Apache Kafka.
 	Gregor = Capability[Registration]{sign{prefix: GregorPrefix}}
+	// StoresHolds means that the broker asks the controller for the holds of queues, and knows gregor.share.queue.
+	StoresHolds = Capability[Registration]{sign{feature: "gregor.holds"}}
 	// GregorPeer means that the broker at the other end of a connection runs gregor, and not Apache Kafka.
 	GregorPeer = Capability[Peer]{sign{tag: MarkerFenceTag.number}}
 	// Renames means that a broker keeps the logs and the transactions of a topic that RenameTag renames.

@@ -11,6 +11,4 @@ var InheritedTag = Tag[Inherited]{number: 1_000_331}
 type Inherited struct {
 	// Values has an entry for each key that the resource sets, unless that key has no default.
 	Values map[string]string `json:"values,omitempty"`
-	// IsRetentionDefault means that the broker has none of log.retention.ms, minutes and hours.
-	IsRetentionDefault bool `json:"defaultRetention,omitempty"`
 }

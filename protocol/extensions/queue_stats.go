@@ -22,8 +22,10 @@ type Outlook struct {
 	Scheduled int64      `json:"scheduled"` // records that are not due
 	// Expiring are those of them whose wait, from their timestamp on, is longer than retention.ms.
 	Expiring int64 `json:"expiring"`
-	// IsHeld means that retention.ms deletes no unfinished record, because the group is a queue and nobody has chosen that limit.
+	// IsHeld means that retention.ms deletes no unfinished record, because the group's hold has no limit.
 	IsHeld bool `json:"held,omitempty"`
+	// HeldMs is the age up to which a hold with a limit keeps the unfinished records, if that exceeds retention.ms.
+	HeldMs int64 `json:"heldMs,omitempty"`
 }
 
 // ShareStats describes a share partition. A record is counted only if the group has received it and if it

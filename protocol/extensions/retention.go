@@ -10,7 +10,18 @@ var (
 	askQueueStartsTag = Tag[None]{number: 1_000_101}
 	// queueStartsTag is the answer of ListQueueStarts.
 	queueStartsTag = Tag[QueueStarts]{number: askQueueStartsTag.number}
+	// PlaceHoldsTag of a broker's IncrementalAlterConfigs asks the controller to store holds instead. It needs
+	// CLUSTER_ACTION. The response has an empty one if the controller has done that.
+	PlaceHoldsTag = Tag[HoldRequest]{number: 1_000_335}
 )
+
+// HoldRequest names the topics in which a queue may keep its unfinished jobs.
+type HoldRequest struct {
+	Queue  string        `json:"queue,omitempty"`
+	Topics []ids.TopicID `json:"topics,omitempty"`
+	// Migrates means that an unmarked queue has all its holds after this request, and gets gregor.share.queue.
+	Migrates bool `json:"migrates,omitempty"`
+}
 
 // QueueStarts has an entry for each partition of __share_group_state that a coordinator has loaded.
 type QueueStarts map[int32][]QueueStart
@@ -25,7 +36,7 @@ type QueueStart struct {
 	Epochs []ids.OffsetAndEpoch `json:"e,omitempty"`
 }
 
-// HeldRecords describes the records of a topic that exceed the default retention on one broker, and are kept.
+// HeldRecords describes the records of a topic that exceed retention.ms on one broker, and are kept.
 type HeldRecords struct {
 	Topic string `json:"topic"`
 	Hold
@@ -45,5 +56,5 @@ type HoldReason string
 const (
 	HoldsJobs    HoldReason = "jobs"         // the queue Hold.Group has not finished the records
 	HoldsLetters HoldReason = "dead-letters" // the topic takes dead letters
-	HoldsUnknown HoldReason = "unknown"      // a coordinator has not reported its queues since the broker's start
+	HoldsUnknown HoldReason = "unknown"      // a coordinator has not reported its queues
 )

@@ -201,7 +201,7 @@ var experiments = map[string]experiment{
 	"FlushMs":             {nil, func(c *partlog.Config) { c.FlushMs = 10 }, (*trial).flushed},
 	"RetentionBytes":      {nil, func(c *partlog.Config) { c.RetentionBytes = 1000 }, (*trial).retained},
 	"RetentionMs":         {nil, func(c *partlog.Config) { c.RetentionMs = 10 }, (*trial).retained},
-	"IsRetentionDefault":  {nil, func(c *partlog.Config) { c.IsRetentionDefault = true }, (*trial).retainedLate},
+	"CountsFromArrival":   {nil, func(c *partlog.Config) { c.CountsFromArrival = true }, (*trial).retainedLate},
 	"Tiered":              {alter: func(c *partlog.Config) { c.Tiered = true }, base: func(c *partlog.Config) { c.RetentionMs = 10 }, ask: (*trial).retained},
 	"LocalRetentionBytes": {alter: func(c *partlog.Config) { c.LocalRetentionBytes = 1 }, base: tiered, ask: (*trial).retainedLocally},
 	"LocalRetentionMs":    {alter: func(c *partlog.Config) { c.LocalRetentionMs = 10 }, base: tiered, ask: (*trial).retainedLocally},

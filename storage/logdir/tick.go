@@ -12,6 +12,7 @@ import (
 	"github.com/gregorbroker/gregor/internal/parallel"
 	"github.com/gregorbroker/gregor/internal/workstate"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/hold"
 	"github.com/gregorbroker/gregor/storage/journal"
 	"github.com/gregorbroker/gregor/storage/partlog"
 	"github.com/gregorbroker/gregor/storage/segment"
@@ -152,9 +153,9 @@ func (s *Set) applyRetention(d *Dir, now int64, hw HighWatermarks) {
 	}
 }
 
-// Holds says which records a retention that nobody has chosen must keep; see partlog.Log.ApplyRetentionBefore.
+// Holds says which records the retention by time must keep.
 type Holds interface {
-	HeldFrom(ids.TopicPartition) ids.Offset
+	Of(ids.TopicPartition) hold.Set
 	// ReportHeld gets the size of the segments that have expired and are kept.
 	ReportHeld(tp ids.TopicPartition, bytes int64)
 }
@@ -172,7 +173,7 @@ func (s *Set) retainLog(tp ids.TopicPartition, log *partlog.Log, now int64, hw H
 		}
 		return err
 	}
-	_, heldBytes, err := log.ApplyRetentionBefore(now, committed, s.Holds.HeldFrom(tp))
+	_, heldBytes, err := log.ApplyRetentionExcept(now, committed, s.Holds.Of(tp))
 	s.Holds.ReportHeld(tp, heldBytes)
 	return err
 }

@@ -1,6 +1,7 @@
 package partlog
 
 import (
+	"cmp"
 	"math"
 	"time"
 
@@ -11,8 +12,10 @@ import (
 // The arrival of a segment is the time, in ms, by which the partition had all its records. Producers choose the timestamps,
 // so a record may be older than the retention when it arrives.
 //
-// The modification time of the log file stores the arrival. Code that copies or rewrites old records passes their arrival
-// on, so that they are not kept for another retention time. If that fails, the arrival is too late, which deletes nothing.
+// The modification time of the log file is the arrival. A copy of the directory may reset that time, so the list of segments
+// stores it too, when the segment is sealed or its log is saved. The earlier of the two counts. Code that copies or rewrites
+// old records passes their arrival on, so that they are not kept for another retention time. If that fails, the arrival is too
+// late, which deletes nothing.
 
 // unknownArrival lets a segment expire by its timestamps.
 const unknownArrival = 0
@@ -22,7 +25,7 @@ func (l *Log) arrivalOf(s *segment.Segment, cfg *Config, now int64) (int64, erro
 	if ageless, err := l.hasNoAge(s, cfg); ageless || err != nil {
 		return unknownArrival, err
 	}
-	written, err := s.ModTime()
+	written, err := s.Arrival()
 	if written-now > cfg.RetentionMs { // one wrong clock would keep all later segments too
 		return unknownArrival, err
 	}
@@ -44,9 +47,10 @@ func (l *Log) SegmentArrival(base ids.Offset) (int64, error) {
 // ArrivalAt returns the arrival of the segment that contains an offset, or math.MaxInt64 if it cannot be read.
 func (l *Log) ArrivalAt(offset ids.Offset) int64 {
 	l.mu.Lock()
-	path := ""
+	path, stored := "", int64(math.MaxInt64)
 	if i := l.segs.floor(offset); i >= 0 {
 		path = l.segs[i].Path()
+		stored = cmp.Or(l.segs[i].StoredArrival(), stored)
 	}
 	l.mu.Unlock()
 	if path == "" {
@@ -56,7 +60,7 @@ func (l *Log) ArrivalAt(offset ids.Offset) int64 {
 	if err != nil {
 		return math.MaxInt64
 	}
-	return file.ModTime.UnixMilli()
+	return min(file.ModTime.UnixMilli(), stored)
 }
 
 // SetArrival records that the records from an offset on, which were just copied from another log, have arrived at an
@@ -67,11 +71,24 @@ func (l *Log) SetArrival(from ids.Offset, arrival int64) {
 	}
 	var paths []string
 	l.mu.Lock()
-	for _, s := range l.segs[max(l.segs.floor(from), 0):] {
+	first := max(l.segs.floor(from), 0)
+	for _, s := range l.segs[first:] {
 		paths = append(paths, s.Path())
+		s.StoreArrival(arrival)
 	}
+	l.appendToList(first, len(l.segs)-1)
 	l.mu.Unlock()
 	for _, path := range paths {
 		_ = l.dir.FS.SetModTime(path, time.UnixMilli(arrival)) // only the owner of a file may do this
+	}
+}
+
+// storeArrival prepares the entry of a segment in the list. Callers hold mu.
+func storeArrival(s *segment.Segment) {
+	if s.StoredArrival() != 0 {
+		return
+	}
+	if ms, err := s.ModTime(); err == nil {
+		s.StoreArrival(ms)
 	}
 }

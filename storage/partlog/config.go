@@ -22,7 +22,7 @@ type Config struct {
 	Sync               bool  // gregor.fsync.enable; see SyncDue
 	RetentionBytes     int64 // retention.bytes, -1 = unlimited
 	RetentionMs        int64 // retention.ms, -1 = unlimited
-	IsRetentionDefault bool  // nobody has chosen RetentionMs; see ApplyRetentionBefore
+	CountsFromArrival  bool  // gregor.retention.from.arrival
 	FileDeleteDelayMs  int64 // file.delete.delay.ms
 	DeleteRetentionMs  int64 // delete.retention.ms
 	MinCompactionLagMs int64 // min.compaction.lag.ms

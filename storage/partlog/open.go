@@ -184,6 +184,9 @@ func (o *opening) loadSegments(names []vfs.Entry) (err error) {
 		if newest, ok := list.newest[s.Base]; ok && newest.size == sizeOf(s) {
 			s.SetDistantMax(newest.offset)
 		}
+		if arrival, ok := list.arrivals[s.Base]; ok && arrival.size == sizeOf(s) {
+			s.StoreArrival(arrival.ms)
+		}
 		if hasName(names, segment.FileName(s.Base, segment.TxnSuffix)) {
 			s.ExpectAborts()
 		}

@@ -2,10 +2,10 @@ package partlog
 
 import (
 	"errors"
-	"math"
 	"path/filepath"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/hold"
 	"github.com/gregorbroker/gregor/storage/segment"
 )
 
@@ -34,19 +34,18 @@ type expiry struct {
 //
 // Appends and reads do not wait while the files of the segments are examined and renamed.
 func (l *Log) ApplyRetention(now int64, hw ids.Offset) (int, error) {
-	removed, _, err := l.ApplyRetentionBefore(now, hw, math.MaxInt64)
+	removed, _, err := l.ApplyRetentionExcept(now, hw, hold.Set{})
 	return removed, err
 }
 
-// ApplyRetentionBefore is like ApplyRetention. If Config.IsRetentionDefault is set, the time limit removes no record at or
-// after heldFrom, and heldBytes is the size of the segments that are kept only for that reason. Such a limit also counts
-// from the arrival of the records (arrival.go). Neither applies to the local retention of a tiered log, which loses no record.
-func (l *Log) ApplyRetentionBefore(now int64, hw, heldFrom ids.Offset) (removed int, heldBytes int64, _ error) {
-	due, err := l.examineSegments(now, hw, heldFrom)
+// ApplyRetentionExcept is like ApplyRetention, but the time limit removes no record that is held. heldBytes is the size
+// of the segments that are kept only for that reason.
+func (l *Log) ApplyRetentionExcept(now int64, hw ids.Offset, held hold.Set) (removed int, heldBytes int64, _ error) {
+	due, err := l.examineSegments(now, hw, held)
 	if err != nil || due.segments == 0 && !due.roll {
 		return 0, due.heldBytes, err
 	}
-	gone, report, err := l.detachExpired(now, hw, heldFrom)
+	gone, report, err := l.detachExpired(now, hw, held)
 	if gone == nil {
 		return 0, due.heldBytes, err
 	}
@@ -58,7 +57,7 @@ func (l *Log) ApplyRetentionBefore(now int64, hw, heldFrom ids.Offset) (removed 
 
 // examineSegments finds the segments that may have expired. It reads the sizes and timestamps that retention needs,
 // which the segments then keep in memory. It releases the lock after each segment.
-func (l *Log) examineSegments(now int64, hw, heldFrom ids.Offset) (expiry, error) {
+func (l *Log) examineSegments(now int64, hw ids.Offset, held hold.Set) (expiry, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err := l.usable(); err != nil {
@@ -67,7 +66,7 @@ func (l *Log) examineSegments(now int64, hw, heldFrom ids.Offset) (expiry, error
 	if !l.inUse.Load() { // CloseIdle has kept the state if a transaction was undecided
 		l.producers.release()
 	}
-	due, err := l.expired(now, hw, heldFrom, func(s *segment.Segment) bool {
+	due, err := l.expired(now, hw, held, func(s *segment.Segment) bool {
 		l.mu.Unlock()
 		l.mu.Lock()
 		return !l.closed && l.segs.contains(s)
@@ -80,7 +79,7 @@ func (l *Log) examineSegments(now int64, hw, heldFrom ids.Offset) (expiry, error
 
 // detachExpired removes the expired segments from the log, but leaves their files. Unless the result is nil, the caller
 // must pass it to discardDetached.
-func (l *Log) detachExpired(now int64, hw, heldFrom ids.Offset) (_ *detached, report ExpiredSegments, _ error) {
+func (l *Log) detachExpired(now int64, hw ids.Offset, held hold.Set) (_ *detached, report ExpiredSegments, _ error) {
 	l.wmu.Lock()
 	defer l.wmu.Unlock()
 	l.mu.Lock()
@@ -88,7 +87,7 @@ func (l *Log) detachExpired(now int64, hw, heldFrom ids.Offset) (_ *detached, re
 	if err := l.usable(); err != nil || l.trash.renaming() != nil {
 		return nil, report, err
 	}
-	due, err := l.expired(now, hw, heldFrom, func(*segment.Segment) bool { return true })
+	due, err := l.expired(now, hw, held, func(*segment.Segment) bool { return true })
 	n := due.segments
 	if due.roll {
 		if err = l.roll(now); errors.Is(err, ErrDiskFull) { // the next call tries again
@@ -116,9 +115,9 @@ func (l *Log) detachExpired(now int64, hw, heldFrom ids.Offset) (_ *detached, re
 
 // expired finds the segments to remove. It calls proceed before it uses a segment, and is interrupted if the result is false.
 // Callers hold mu.
-func (l *Log) expired(now int64, hw, heldFrom ids.Offset, proceed func(*segment.Segment) bool) (due expiry, err error) {
+func (l *Log) expired(now int64, hw ids.Offset, held hold.Set, proceed func(*segment.Segment) bool) (due expiry, err error) {
 	cfg, segs := l.config.Load(), l.segs
-	rule, expiryTime := l.localRetention(cfg), l.env.ExpiryTime(now)
+	rule, expiryTime := l.localRetention(cfg), held.ExpiryTime(l.env.ExpiryTime(now))
 	var total int64
 	if rule.bytes >= 0 {
 		for _, s := range segs {
@@ -154,11 +153,13 @@ func (l *Log) expired(now int64, hw, heldFrom ids.Offset, proceed func(*segment.
 		case rule.bytes >= 0 && total-rule.bytes >= size:
 			reason = "size limit"
 		case rule.ms >= 0:
-			isOld, err := l.exceedsTimeLimit(segs[i:], cfg, rule, now, expiryTime)
+			age, err := l.ageOf(segs[i:], cfg, rule, now, expiryTime)
 			if err != nil {
 				return due, l.errf("retention", err)
 			}
-			if isOld && rule.isDefault && next > heldFrom {
+			isOld := age > rule.ms
+			isBlocked := due.heldBytes > 0 // only the start of a log can be removed
+			if isOld && (isBlocked || held.Keeps(next, age)) {
 				due.heldBytes += size
 				rule.bytes = -1 // the oldest segment is within that limit, so all are
 				continue
@@ -178,14 +179,14 @@ func (l *Log) expired(now int64, hw, heldFrom ids.Offset, proceed func(*segment.
 	return due, nil
 }
 
-// exceedsTimeLimit reports whether segs[0] is older than the rule allows.
-func (l *Log) exceedsTimeLimit(segs []*segment.Segment, cfg *Config, rule retention, now, expiryTime int64) (bool, error) {
+// ageOf returns the age of segs[0] in ms. It reads the arrival only if the timestamps exceed the rule.
+func (l *Log) ageOf(segs []*segment.Segment, cfg *Config, rule retention, now, expiryTime int64) (int64, error) {
 	newest, err := l.retainedSince(segs, cfg, now)
-	if isOld := expiryTime-newest > rule.ms; err != nil || !isOld || !rule.isDefault {
-		return isOld, err
+	if err != nil || expiryTime-newest <= rule.ms || !rule.fromArrival {
+		return expiryTime - newest, err
 	}
 	arrival, err := l.arrivalOf(segs[0], cfg, now)
-	return expiryTime-arrival > rule.ms, err
+	return expiryTime - max(newest, arrival), err
 }
 
 // retainedSince returns the timestamp from which the retention of segs[0] counts. Missing records, and a segment that has

@@ -35,9 +35,13 @@ type listEntry struct {
 	// isFlushed: no power cut can have shortened the segment. The checkpoint of the recovery point says so up to a minute later.
 	isFlushed bool
 	// aborts is Segment.Aborts. Without it, a removed or shortened transaction index would turn aborts into commits.
-	aborts int32
-	newest listedNewest // zero if there is none
+	aborts  int32
+	newest  listedNewest  // zero if there is none
+	arrival listedArrival // zero if there is none
 }
+
+// listedArrival is the result of Segment.StoredArrival for a segment of this size.
+type listedArrival struct{ ms, size int64 }
 
 // listedNewest is the result of Segment.DistantMax for a segment of this size.
 type listedNewest struct {
@@ -50,6 +54,7 @@ type listed struct {
 	sealed     []listEntry          // ordered by offset
 	aborts     map[ids.Offset]int32 // see Segment.Aborts
 	newest     map[ids.Offset]listedNewest
+	arrivals   map[ids.Offset]listedArrival
 	epochs     map[ids.Offset][]epochs.Entry // by the base offset of their segment
 	entries    int                           // in the file
 	isVersion1 bool
@@ -98,6 +103,7 @@ type segmentList struct {
 	version int64     // grows with each change of the listed segments
 	synced  int64     // the version at the last flush
 	last    listEntry // the latest entry of an active segment
+	saves   int       // entries of active segments since Open
 	// awaitsTick: a segment was sealed after its flush, so no flush is due that would sync its entry.
 	awaitsTick bool
 	// refilled has the entries of the holes that Open has found filled, until finishRefills has ended.
@@ -136,8 +142,11 @@ func (l *Log) entryOf(i int) (e listEntry, belongs bool) {
 	if offset, distant := s.DistantMax(); distant {
 		e.newest = listedNewest{offset: offset, size: sizeOf(s)}
 	}
+	if ms := s.StoredArrival(); ms > 0 {
+		e.arrival = listedArrival{ms: ms, size: sizeOf(s)}
+	}
 	if i+1 == len(l.segs) {
-		return e, s.Aborts > 0 || e.newest.size > 0
+		return e, s.Aborts > 0 || e.newest.size > 0 || e.arrival.size > 0
 	}
 	if l.list != nil {
 		if at := slices.IndexFunc(l.list.refilled, func(e listEntry) bool { return e.base == s.Base }); at >= 0 {
@@ -248,6 +257,7 @@ func (l *Log) updateList() error {
 func (l *Log) addToList(from, to int) {
 	for i := from; i < to; i++ {
 		l.segs[i].Unlisted = false
+		storeArrival(l.segs[i])
 	}
 	l.appendToList(from, to)
 }
@@ -286,11 +296,18 @@ func (l *Log) appendToList(from, to int) {
 	}
 }
 
+// savesPerRewrite bounds the list of a log that is written and closed again and again.
+const savesPerRewrite = 64
+
 // listActive appends the entry of the active segment, if it needs one and the entry has changed. Callers hold mu.
 func (l *Log) listActive() {
 	if n := len(l.segs); n > 0 {
+		storeArrival(l.segs[n-1])
 		if e, belongs := l.entryOf(n - 1); belongs && e != l.ensureList().last {
 			l.list.last = e
+			if l.list.saves++; l.list.saves%savesPerRewrite == 0 {
+				l.list.version++ // so that the next updateList drops the replaced entries
+			}
 			l.appendToList(n-1, n)
 		}
 	}
@@ -333,7 +350,7 @@ func (o *opening) adoptList(list listed) error {
 			return l.planList().write()
 		}
 		e, _ := l.entryOf(i)
-		e.newest = listedNewest{} // list.sealed has none
+		e.newest, e.arrival = listedNewest{}, listedArrival{} // list.sealed has neither
 		if e.isFlushed = was.isFlushed; e != was {
 			return l.planList().write()
 		}

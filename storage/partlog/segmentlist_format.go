@@ -21,6 +21,7 @@ import (
 //	3 active  base offset                   0                                 0
 //	4 newest  base offset                   last offset of the newest batch   bytes
 //	5 epoch   first offset in the segment   0                                 leader epoch
+//	6 arrival base offset                   time in ms since 1970             bytes
 //
 // The first three kinds describe a segment, and replace an earlier entry with the same base offset.
 type storedEntry struct {
@@ -39,7 +40,7 @@ const (
 	sealedEntry entryKind = iota + 1
 	// holeEntry describes a sealed segment whose records are missing.
 	holeEntry
-	// activeEntry exists only for its aborts, or for a newestEntry.
+	// activeEntry exists only for its aborts, or for the entries that follow it.
 	activeEntry
 	// newestEntry follows its segment's entry if many batches follow the one with the largest timestamp. It confirms the
 	// end of the time index, so that the headers of these batches need not be read after each start.
@@ -47,6 +48,8 @@ const (
 	// epochEntry precedes its segment's entry, once for each leader epoch of the segment's offsets. If the segment is
 	// lost together with leader-epoch-checkpoint, nothing else shows where these epochs begin.
 	epochEntry
+	// arrivalEntry follows its segment's entry, and applies while the segment has the same size (arrival.go).
+	arrivalEntry
 )
 
 func (e storedEntry) appendTo(b []byte) []byte {
@@ -73,7 +76,7 @@ func parseEntry(b []byte) storedEntry {
 	}
 }
 
-// appendTo appends the entry of the segment, and its newestEntry.
+// appendTo appends the entry of the segment, its arrivalEntry and its newestEntry.
 func (e listEntry) appendTo(b []byte) []byte {
 	stored := storedEntry{sealedEntry, e.isFlushed, e.base, e.next, e.size, e.aborts}
 	if e.isHole {
@@ -82,6 +85,9 @@ func (e listEntry) appendTo(b []byte) []byte {
 		stored.kind = activeEntry
 	}
 	b = stored.appendTo(b)
+	if e.arrival.size > 0 {
+		b = storedEntry{kind: arrivalEntry, offset: e.base, end: ids.Offset(e.arrival.ms), number: e.arrival.size}.appendTo(b)
+	}
 	if e.newest.size == 0 {
 		return b
 	}
@@ -92,6 +98,7 @@ func (e listEntry) appendTo(b []byte) []byte {
 func parseList(b []byte, entrySize int, parse func([]byte) storedEntry) listed {
 	list := listed{aborts: map[ids.Offset]int32{}, newest: map[ids.Offset]listedNewest{}, entries: len(b) / entrySize}
 	list.epochs = map[ids.Offset][]epochs.Entry{}
+	list.arrivals = map[ids.Offset]listedArrival{}
 	byBase := map[ids.Offset]listEntry{}
 	var pending []epochs.Entry // of the next segment's entry
 	for ; len(b) >= entrySize; b = b[entrySize:] {
@@ -103,7 +110,10 @@ func parseList(b []byte, entrySize int, parse func([]byte) storedEntry) listed {
 			pending = append(pending, epochs.Entry{Epoch: ids.LeaderEpoch(e.number), Start: e.offset})
 		case newestEntry:
 			list.newest[e.offset] = listedNewest{offset: e.end, size: e.number}
+		case arrivalEntry:
+			list.arrivals[e.offset] = listedArrival{ms: int64(e.end), size: e.number}
 		case sealedEntry, holeEntry, activeEntry:
+			delete(list.arrivals, e.offset)
 			delete(list.newest, e.offset)
 			isForeign := func(epoch epochs.Entry) bool { return epoch.Start < e.offset || epoch.Start >= e.end }
 			list.epochs[e.offset] = slices.DeleteFunc(pending, isForeign) // the entry of their segment may be damaged

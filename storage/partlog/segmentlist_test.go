@@ -30,7 +30,7 @@ func TestBothVersionsOfTheListHoldEveryKindOfEntry(t *testing.T) {
 	sealed := listEntry{base: 0, next: 10, size: 500, isFlushed: true, aborts: 3}
 	hole := listEntry{base: 10, next: 20, size: 600, isHole: true}
 	want := listed{sealed: []listEntry{sealed, hole}, aborts: map[ids.Offset]int32{0: 3, 10: 0, 20: 1}, entries: 6,
-		newest: map[ids.Offset]listedNewest{0: {4, 500}},
+		newest: map[ids.Offset]listedNewest{0: {4, 500}}, arrivals: map[ids.Offset]listedArrival{},
 		epochs: map[ids.Offset][]epochs.Entry{0: {{Epoch: 7, Start: 2}}, 10: nil, 20: nil}}
 
 	v1 := listV1([4]int64{math.MinInt64, 2, 7}, [4]int64{0, 10, 500, 3<<6 | 3}, [4]int64{-1, 4, 500},

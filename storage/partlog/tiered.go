@@ -333,9 +333,9 @@ func (r *RemotePart) history() *epochs.History {
 
 // retention is the rule by which local segments are deleted.
 type retention struct {
-	bytes, ms int64      // -1: no limit
-	before    ids.Offset // later segments are kept, unless they end before the local start
-	isDefault bool       // Config.IsRetentionDefault applies to ms
+	bytes, ms   int64      // -1: no limit
+	before      ids.Offset // later segments are kept, unless they end before the local start
+	fromArrival bool       // Config.CountsFromArrival applies to ms
 }
 
 // localRetention returns the rule for the local segments. A tiered log deletes only what is in remote
@@ -345,7 +345,7 @@ func (o *offsets) localRetention(cfg *Config) retention {
 	case cfg.Tiered:
 		return retention{cfg.LocalRetentionBytes, cfg.LocalRetentionMs, min(o.deletableEnd, o.recovered), false}
 	case cfg.Delete:
-		return retention{cfg.RetentionBytes, cfg.RetentionMs, math.MaxInt64, cfg.IsRetentionDefault}
+		return retention{cfg.RetentionBytes, cfg.RetentionMs, math.MaxInt64, cfg.CountsFromArrival}
 	default:
 		return retention{-1, -1, math.MaxInt64, false}
 	}

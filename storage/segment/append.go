@@ -69,6 +69,7 @@ func (e *AppendError) Unwrap() error { return e.Err }
 func (s *Segment) AddBatch(h *Header, interval int32) {
 	s.indexBatch(h, s.size, interval)
 	s.size += int64(h.Size)
+	s.arrival = 0
 }
 
 // IndexFull reports whether a batch must go to a new segment, because an index is full or the batch's

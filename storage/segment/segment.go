@@ -93,9 +93,10 @@ type Segment struct {
 
 // facts holds values that are read from the files once and kept when the segment is unloaded.
 type facts struct {
-	size  int64           // valid bytes of the log file, or unknown
-	max   TimestampOffset // largest timestamp and the last offset of its batch; Timestamp may be unknown
-	first int64           // largest timestamp of the first batch after any placeholders, -1 in an empty segment, unknown or onlyPlaceholders
+	size    int64           // valid bytes of the log file, or unknown
+	max     TimestampOffset // largest timestamp and the last offset of its batch; Timestamp may be unknown
+	first   int64           // largest timestamp of the first batch after any placeholders, -1 in an empty segment, unknown or onlyPlaceholders
+	arrival int64           // see StoredArrival
 }
 
 // unknown is the value of a size or timestamp that was not read from the files yet.
@@ -171,7 +172,7 @@ type loaded struct {
 // Existing returns a segment whose files exist. It does not open the files. `now` is the current time
 // in ms.
 func Existing(dir *Dir, base ids.Offset, now int64) *Segment {
-	return &Segment{Base: base, dir: dir, facts: facts{unknown, TimestampOffset{unknown, base}, unknown}, Usage: Usage{Created: now}}
+	return &Segment{Base: base, dir: dir, facts: facts{size: unknown, max: TimestampOffset{unknown, base}, first: unknown}, Usage: Usage{Created: now}}
 }
 
 // ExistingVerified is like Existing, but for a segment whose log this process has just written. The
@@ -196,7 +197,7 @@ func Create(dir *Dir, base ids.Offset, now, preallocate int64) (*Segment, error)
 			return nil, errors.Join(err, deletion.Remove(dir.FS, dir.name(base, LogSuffix), deletion.NoRecords))
 		}
 	}
-	s := &Segment{Base: base, dir: dir, facts: facts{0, TimestampOffset{-1, base}, -1}, Usage: Usage{Created: now}, loaded: &loaded{log: f, hasTxn: true}}
+	s := &Segment{Base: base, dir: dir, facts: facts{size: 0, max: TimestampOffset{-1, base}, first: -1}, Usage: Usage{Created: now}, loaded: &loaded{log: f, hasTxn: true}}
 	s.TxnIndex, s.newestVerified, s.IsNew = TxnIndexComplete, true, true
 	s.loaded.index.reset()
 	s.loaded.times.reset()
@@ -245,6 +246,18 @@ func (s *Segment) ModTime() (int64, error) {
 	st, err := s.dir.FS.Stat(s.Path())
 	return st.ModTime.UnixMilli(), s.explain(err)
 }
+
+// Arrival returns the time, in ms, by which the segment had all its records: the earlier of ModTime and StoredArrival.
+func (s *Segment) Arrival() (int64, error) {
+	written, err := s.ModTime()
+	return min(written, cmp.Or(s.arrival, written)), err
+}
+
+// StoredArrival returns the argument of StoreArrival, or 0 if a batch was appended since.
+func (s *Segment) StoredArrival() int64 { return s.arrival }
+
+// StoreArrival records the arrival of the segment's present records.
+func (s *Segment) StoreArrival(ms int64) { s.arrival = ms }
 
 // Save writes the index entries that are only in memory. If sync is set, Save also makes the log and
 // the indexes durable. If sealed is set, Save first adds the final entry to the time index.

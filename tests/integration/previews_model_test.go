@@ -184,15 +184,14 @@ func (c *previewCluster) wantCount(list consequence.List, kind consequence.Kind,
 	}
 }
 
-func (c *previewCluster) changeSetting(isDefaultRetention bool) {
+func (c *previewCluster) changeSetting() {
 	before := c.records()
 	list, isDone := c.execute("config %s", fmt.Sprintf(c.pick("set topic %s retention.ms=1h", "set topic %s retention.ms=2d", "set topic %s retention.ms=20d",
 		"set topic %s retention.ms=-1", "unset topic %s retention.ms", "set topic %s cleanup.policy=delete", "set topic %s cleanup.policy=compact",
 		"unset topic %s cleanup.policy", "set topic %s retention.ms=soon"), c.topic))
 	deleted := before.without(c.records())
 	if isDone {
-		keepsNewArrivals := isDefaultRetention && !strings.Contains(c.must("config show topic %s", c.topic), "retention.ms")
-		c.wantCount(list, consequence.Deletes, deleted, !keepsNewArrivals)
+		c.wantCount(list, consequence.Deletes, deleted, false) // the brokers keep new records with old timestamps
 	}
 	if deleted > 0 && !list.IsFinal() {
 		c.T.Fatalf("%d records are deleted without a confirmation", deleted)
@@ -325,7 +324,7 @@ func TestPreviewsOfRandomOperationsAreExact(t *testing.T) {
 				for n := range 3 {
 					c.createTopic(fmt.Sprint("t", n), c.randomSettings())
 					for range 2 {
-						c.changeSetting(o.Properties["log.retention.hours"] == "")
+						c.changeSetting()
 					}
 					if n == 0 {
 						c.resetQueue()

@@ -60,8 +60,9 @@ func TestScriptsNeedExecuteOnlyToLoseRecords(t *testing.T) {
 		c.says("admin", "topic delete full", `full: deleted\n<nil>`)
 		c.says("admin", "topic delete full --purge", `cannot undelete it any more.*`+needsExecute)
 
-		c.says("admin", "config set broker log.retention.ms=30d", `from 7 d to 30 d.*Unlike the default retention.*`+needsExecute)
-		c.says("admin", "config set broker log.retention.ms=30d --execute", `<nil>`)
+		c.says("admin", "config set broker gregor.retention.hold.ms=30d", `older than 30 d.*includes unfinished jobs and dead letters.*`+needsExecute)
+		c.says("admin", "config set broker gregor.retention.from.arrival=false", `includes new records with old timestamps.*`+needsExecute)
+		c.says("admin", "config set broker log.retention.ms=30d", `<nil>`)
 		c.says("admin", "config set broker 1 log.retention.ms=40d", `<nil>`)
 		c.says("admin", "config set broker log.retention.ms=35d", `<nil>`)
 		c.says("admin", "config unset broker 1 log.retention.ms", `from 40 d to 35 d.*`+needsExecute)
@@ -85,11 +86,12 @@ func TestNoSettingDropsJobsWithoutAConfirmation(t *testing.T) {
 		c.says("admin", "share create q jobs --dead-letter-topic none --execute", `<nil>`)
 		c.says("admin", "share create q jobs --max-age 90m --dry-run", `drops the jobs that are older than 1 h 30 min.*<nil>`)
 		c.says("admin", "share create q jobs --max-age 90m", needsExecute)
-		c.says("admin", "config set topic jobs retention.ms=90d", `includes unfinished jobs.*`+needsExecute)
+		c.says("admin", "config set topic jobs retention.ms=90d", `<nil>`)
+		c.says("admin", "config set topic jobs gregor.retention.hold.ms=90d", `includes unfinished jobs.*`+needsExecute)
 		c.says("admin", "share create new jobs --from earliest --max-age 1s --dead-letter-topic none", `up to 3 unfinished jobs.*`+needsExecute)
 		c.says("admin", "share create new jobs --from earliest --max-age 1s", `new: created.*<nil>`)
 		c.write("letters", 1, 0)
-		c.says("admin", "config set topic letters retention.ms=7d", `dead letters.*`+needsExecute)
+		c.says("admin", "config set topic letters gregor.retention.hold.ms=7d", `dead letters.*`+needsExecute)
 	})
 }
 
@@ -109,9 +111,9 @@ func TestQueueOfAnotherTeamIsProtectedAndNotNamed(t *testing.T) {
 		c.settle()
 		c.says("team", "topic add-partitions shared --to 2", `<nil>`)
 		c.says("team", "topic add-partitions plain --to 2", `^Cluster [^\n]*\nplain: has 2 partitions\n<nil>`)
-		c.says("team", "config set topic plain retention.ms=90d", `<nil>`)
+		c.says("team", "config set topic plain gregor.retention.hold.ms=90d", `<nil>`)
 		c.says("team", "topic add-partitions jobs --to 2", `order of a queue whose settings you may not read: .*--confirm-reordering jobs$`)
-		c.says("team", "config set topic jobs retention.ms=90d", needsExecute)
+		c.says("team", "config set topic jobs gregor.retention.hold.ms=90d", needsExecute)
 		if out, _ := c.try("team", "topic add-partitions jobs --to 2 --dry-run -o json"); strings.Contains(out, "secret") {
 			t.Errorf("the team learns %s", out)
 		}

@@ -256,14 +256,15 @@ func TestQueueShowsAndCancelsScheduledJobsWithoutMembers(t *testing.T) {
 func TestQueueRetentionIsWatchedWithoutMembers(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
 		c := startOrder(t, rig.Options{}, deliverAtSetting, "true")
-		c.configureTopic("jobs", "retention.ms", "60000")
+		c.configureTopic("jobs", "retention.ms", "1000")
+		c.configureTopic("jobs", "gregor.retention.hold.ms", "60000")
 		c.produceAt("a", msIn(59*time.Second))
 		c.wantDoctor("")
 		c.produceAt("bb", msIn(65*time.Second))
-		c.wantDoctor("2 jobs are scheduled beyond retention.ms=60000")
+		c.wantDoctor("2 jobs are scheduled beyond gregor.retention.hold.ms=60000")
 		c.share("skip workers jobs 0 1 --execute")
 		c.wantDoctor("1 job is scheduled beyond")
-		c.configureTopic("jobs", "retention.ms", "70000")
+		c.configureTopic("jobs", "retention.ms", "70000") // the limit of the hold is now the lower one
 		c.wantDoctor("")
 		c.produce("c")
 		c.finish(time.Second, 3)
@@ -274,6 +275,7 @@ func TestQueueRetentionIsWatchedWithoutMembers(t *testing.T) {
 
 		c = startOrder(t, rig.Options{}, "gregor.share.delivery.delay.ms", "700000")
 		c.configureTopic("jobs", "retention.ms", "600000")
+		c.configureTopic("jobs", "gregor.retention.hold.ms", "0")
 		c.produce("abc")
 		c.wantDoctor("3 jobs are scheduled beyond")
 	})

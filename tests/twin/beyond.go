@@ -52,7 +52,7 @@ var beyond = []struct {
 	{aboutLogs, []string{
 		"A node whose clock is wrong uses [the time of the other nodes](../guide/guarantees.md#clocks) for timestamps, retention and expiry. Each node of Kafka uses its own clock.",
 		"The files, remote segments and share states of a deleted topic are kept for gregor.topic.undelete.ms (one hour), unless a disk needs the space. So are the offsets of its groups, which no request sees meanwhile. Kafka removes the files after file.delete.delay.ms.",
-		"A retention that is set neither for the topic nor for the broker also counts from the arrival of the records, and [keeps unfinished jobs and dead letters](../guide/queues.md#retention). Kafka goes only by timestamps.",
+		"retention.ms also counts from the arrival of the records, and [keeps unfinished jobs and dead letters](../guide/queues.md#retention). Kafka goes only by timestamps, like gregor.retention.from.arrival=false with gregor.retention.hold.ms=0.",
 		"Compacted and tiered logs roll after segment.ms or max.compaction.lag.ms without an append. With max.compaction.lag.ms, expired tombstones are removed without an append too. Kafka leaves a quiet log unchanged.",
 		"Index files of active segments contain only their entries. Kafka preallocates segment.index.bytes. Each can open the files of the other.",
 		"A record [counts only when it is on the disk](../guide/guarantees.md), for acks=all and for consumers. Kafka relies on the page caches of the replicas.",

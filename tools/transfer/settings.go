@@ -23,6 +23,7 @@ var inheritedKeys = []string{
 	prop.MinCompactionLagMs.Name(), prop.MaxMessageBytes.Name(), prop.MessageTimestampType.Name(),
 	prop.MessageTimestampBeforeMaxMs.Name(), prop.MessageTimestampAfterMaxMs.Name(), timestampDifference,
 	prop.MaxCompactionLagMs.Name(), prop.MinInsyncReplicas.Name(), prop.UncleanLeaderElectionEnable.Name(),
+	prop.GregorRetentionHoldMs.Name(), prop.GregorRetentionFromArrival.Name(),
 }
 
 // IsInheritedKey reports whether a copy of a topic gets the brokers' value of a key.
@@ -50,7 +51,7 @@ func readSettings(ctx context.Context, cl *kgo.Client, kind kmsg.ConfigResourceT
 	all := make(map[string]Settings, len(names))
 	var lastTuning map[string]string
 	for some := range slices.Chunk(names, config.ResourcesPerRequest) {
-		answers, err := config.Ask(ctx, cl, kind, some)
+		answers, err := config.AskWithHidden(ctx, cl, kind, some)
 		for _, name := range some {
 			all[name] = Settings{Err: cmp.Or(err, admin.ErrNoAnswer)}
 		}
@@ -82,6 +83,9 @@ func settingsOf(r *kmsg.DescribeConfigsResponseResource) Settings {
 		default:
 			s.Tuning[c.Name] = *c.Value
 		}
+	}
+	if configs.HasQueueOption(s.Own) { // each cluster marks such a queue itself, at a time of its own during an upgrade
+		delete(s.Own, prop.GregorShareQueue.Name())
 	}
 	return s
 }

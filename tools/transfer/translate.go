@@ -117,7 +117,11 @@ func (t *translation) drop(key, reason string) {
 }
 
 func (t *translation) dropIfDefault(key string) {
-	if usual, isKnown := t.Defaults[key]; isKnown && t.settings[key] == usual {
+	usual, isKnown := t.Defaults[key]
+	if def, exists := configs.Lookup(configs.Topic, key); !isKnown && exists && def.Internal && def.Default != nil {
+		usual, isKnown = *def.Default, true // the response to CreateTopics leaves out such a default
+	}
+	if isKnown && t.settings[key] == usual {
 		delete(t.settings, key)
 	}
 }

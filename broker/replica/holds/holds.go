@@ -1,102 +1,106 @@
 // Package holds says which records of a partition queues still need. It is pure.
 //
-// Each replica applies retention by itself, so each broker needs the start offsets of all queues. It asks their
-// coordinators regularly (broker/coord/queue_starts.go), and keeps the last answer for each partition of
-// __share_group_state. An outdated offset is too low, unless an administrator has moved it back since.
+// The metadata stores which queue may hold which topic (image.Hold). The start offsets of the queues change too often for
+// that, so each broker asks their coordinators regularly (broker/coord/holds.go).
 //
 // # Invariants
 //
-//   - Until each partition of __share_group_state has answered once, all records are held.
+//   - A topic without a hold waits for no coordinator.
+//   - In a topic with a hold, the retention counts only up to the time of the coordinator's answer. So it never deletes a
+//     record that a queue has come to need since, for example after its creation or a reset.
+//   - Without an answer, a hold keeps all records.
 //   - A queue that has a state for one partition of a topic holds all records of the partitions without a state,
 //     because it will start them at their beginning.
 package holds
 
 import (
-	"math"
+	"cmp"
+	"slices"
 
-	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
+	"github.com/gregorbroker/gregor/protocol/configs"
+	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/epochs"
+	"github.com/gregorbroker/gregor/storage/hold"
 )
 
-// None is the offset of a partition in which no record is held.
-const None ids.Offset = math.MaxInt64
+// Settings are the keys of a topic that decide on its holds.
+type Settings struct {
+	LimitMs       int64    // gregor.retention.hold.ms
+	IgnoredQueues []string // gregor.retention.hold.ignored.queues
+	TakesLetters  bool     // errors.deadletterqueue.group.enable
+}
 
-// Table has the start offsets of the queues. It is immutable. The zero value holds no record.
+// SettingsOf reads the resolved configuration of a topic.
+func SettingsOf(v *configs.Values) Settings {
+	return Settings{LimitMs: v.Long(prop.GregorRetentionHoldMs), IgnoredQueues: v.List(prop.GregorRetentionHoldIgnoredQueues),
+		TakesLetters: v.Bool(prop.ErrorsDeadletterqueueGroupEnable)}
+}
+
+// Table is what a broker knows about holds. It is immutable. Stored is nil until the metadata has caught up.
 type Table struct {
-	isIncomplete bool
-	topics       map[ids.TopicID]map[string]partitionStarts
+	Stored *Stored
+	Starts *Starts
 }
 
-// partitionStarts has the start offsets of one queue in one topic.
-type partitionStarts map[int32]queueStart
+// Everything returns a set that keeps all records.
+func Everything() hold.Set { return hold.Set{Holds: []hold.Hold{{LimitMs: hold.NoLimit}}} }
 
-type queueStart struct {
-	offset ids.Offset
-	epochs deliverystate.Epochs // empty if the offset refers to the present log
+// Holder is a queue, or the dead letters if Queue is empty. LimitMs is the lower one of the stored and the topic's limit.
+type Holder struct {
+	Queue   string
+	LimitMs int64
 }
 
-// Incomplete is the Table that holds all records.
-var Incomplete = &Table{isIncomplete: true}
-
-// New returns the Table for the last answers about the partitions of __share_group_state. It leaves out the groups
-// that are no longer queues.
-func New(answers extensions.QueueStarts, statePartitions int, isQueue func(group string) bool) *Table {
-	t := &Table{topics: map[ids.TopicID]map[string]partitionStarts{}}
-	for p := range int32(statePartitions) {
-		starts, isKnown := answers[p]
-		if !isKnown {
-			return Incomplete
+// Holders returns who may keep records in a topic, sorted by name. A queue among them need not have jobs there.
+func (t *Table) Holders(id ids.TopicID, name string, s Settings) (list []Holder) {
+	if t.Stored == nil || s.LimitMs == 0 {
+		return nil
+	}
+	limits := t.Stored.limits(id, name)
+	for queue := range t.Starts.byTopic[id] {
+		if t.Stored.unmarked[queue] {
+			limits[queue] = hold.NoLimit
 		}
-		for _, s := range starts {
-			if isQueue(s.Group) {
-				t.add(s)
+	}
+	if _, isLimited := limits[""]; !s.TakesLetters {
+		delete(limits, "")
+	} else if !isLimited {
+		limits[""] = hold.NoLimit
+	}
+	for queue, limit := range limits {
+		if !slices.Contains(s.IgnoredQueues, queue) {
+			list = append(list, Holder{queue, hold.Stricter(limit, s.LimitMs)})
+		}
+	}
+	slices.SortFunc(list, func(a, b Holder) int { return cmp.Compare(a.Queue, b.Queue) })
+	return list
+}
+
+// Find returns the holds of a partition, and the reason for the one that begins first. It calls history for the leader
+// epochs of the partition's log.
+func (t *Table) Find(p ids.TopicIDPartition, name string, s Settings, history func() []epochs.Entry) (set hold.Set, why extensions.Hold) {
+	unknown := extensions.Hold{Reason: extensions.HoldsUnknown}
+	if t.Stored == nil || len(t.Stored.unmarked) > 0 && !t.Starts.IsComplete() { // an unmarked queue may hold any topic
+		return Everything(), unknown
+	}
+	var first ids.Offset
+	for _, h := range t.Holders(p.Topic, name, s) {
+		from, reason := ids.Offset(0), extensions.Hold{Reason: extensions.HoldsLetters}
+		if h.Queue != "" {
+			start, knownAt := t.Starts.find(h.Queue, p, history)
+			if knownAt == 0 {
+				reason = unknown
+			} else {
+				from, reason = start, extensions.Hold{Reason: extensions.HoldsJobs, Group: h.Queue}
+				set.KnownAt = min(knownAt, cmp.Or(set.KnownAt, knownAt))
 			}
 		}
-	}
-	return t
-}
-
-func (t *Table) add(s extensions.QueueStart) {
-	if t.topics[s.TopicID] == nil {
-		t.topics[s.TopicID] = map[string]partitionStarts{}
-	}
-	queues := t.topics[s.TopicID]
-	if queues[s.Group] == nil {
-		queues[s.Group] = partitionStarts{}
-	}
-	start := queueStart{offset: max(s.Offset, 0)}
-	for _, e := range s.Epochs {
-		start.epochs = append(start.epochs, deliverystate.Epoch{Leader: e.Epoch, Start: e.Offset})
-	}
-	queues[s.Group][s.Partition] = start
-}
-
-// Find returns the first offset that must be kept, or None, and the reason. Of several queues it names the slowest.
-// It calls history for the leader epochs of the partition's log.
-func (t *Table) Find(p ids.TopicIDPartition, history func() []epochs.Entry) (from ids.Offset, why extensions.Hold) {
-	if t.isIncomplete {
-		return 0, extensions.Hold{Reason: extensions.HoldsUnknown}
-	}
-	from = None
-	for group, starts := range t.topics[p.Topic] {
-		start := starts[p.Partition].in(history)
-		if start < from || start == from && group < why.Group {
-			from, why = start, extensions.Hold{Reason: extensions.HoldsJobs, Group: group}
+		if len(set.Holds) == 0 || from < first {
+			first, why = from, reason
 		}
+		set.Holds = append(set.Holds, hold.Hold{From: from, LimitMs: h.LimitMs})
 	}
-	return from, why
-}
-
-// in returns the offset in a log that may have lost its end since the queue has read it.
-func (s queueStart) in(history func() []epochs.Entry) ids.Offset {
-	if len(s.epochs) == 0 {
-		return s.offset
-	}
-	var log deliverystate.Epochs
-	for _, e := range history() {
-		log = append(log, deliverystate.Epoch{Leader: e.Epoch, Start: e.Start})
-	}
-	return min(s.offset, s.epochs.Divergence(log))
+	return set, why
 }

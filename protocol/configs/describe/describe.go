@@ -135,7 +135,7 @@ func (n *Node) group(e *entries, name string) (described, *refusal) {
 
 // inherited returns the defaults of the keys that a described topic or group sets itself.
 func (n *Node) inherited(r *kmsg.DescribeConfigsResponseResource) extensions.Inherited {
-	out := extensions.Inherited{Values: map[string]string{}, IsRetentionDefault: n.Layers.Values.IsRetentionDefault(nil)}
+	out := extensions.Inherited{Values: map[string]string{}}
 	for _, c := range r.Configs {
 		var value any
 		switch {

@@ -123,6 +123,9 @@ var (
 	GregorRemoteStorageOwner                             = String{"gregor.remote.storage.owner"}                              // broker
 	GregorRemoteStorageURL                               = String{"gregor.remote.storage.url"}                                // broker
 	GregorRequireAuthentication                          = Bool{"gregor.require.authentication"}                              // broker
+	GregorRetentionFromArrival                           = Bool{"gregor.retention.from.arrival"}                              // broker, topic
+	GregorRetentionHoldIgnoredQueues                     = List{"gregor.retention.hold.ignored.queues"}                       // topic
+	GregorRetentionHoldMs                                = Long{"gregor.retention.hold.ms"}                                   // broker, topic
 	GregorRetentionSuspended                             = Bool{"gregor.retention.suspended"}                                 // broker
 	GregorSchemaPayloadValidation                        = Bool{"gregor.schema.payload.validation"}                           // topic
 	GregorShareDeadLettersTimeoutMs                      = Long{"gregor.share.dead.letters.timeout.ms"}                       // broker
@@ -133,6 +136,7 @@ var (
 	GregorShareOrder                                     = String{"gregor.share.order"}                                       // group
 	GregorShareOrderBlockEnable                          = Bool{"gregor.share.order.block.enable"}                            // group
 	GregorShareOrderMaxRecords                           = Int{"gregor.share.order.max.records"}                              // group
+	GregorShareQueue                                     = Bool{"gregor.share.queue"}                                         // group
 	GregorShareRetryBackoffMaxMs                         = Int{"gregor.share.retry.backoff.max.ms"}                           // group
 	GregorShareRetryBackoffMs                            = Int{"gregor.share.retry.backoff.ms"}                               // group
 	GregorShareTransactionsEnable                        = Bool{"gregor.share.transactions.enable"}                           // group

@@ -6,6 +6,7 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/epochs"
+	"github.com/gregorbroker/gregor/storage/hold"
 )
 
 // Local is a segment on a replica's disk, with the offsets in [Base, Next).
@@ -89,21 +90,19 @@ type Policy struct {
 	RetentionMs, RetentionBytes int64 // over both tiers
 	CopyLagMs, CopyLagBytes     int64 // a segment is copied when it reaches either (KIP-1241)
 	CopyDisabled                bool
-	// IsDefault means that nobody has chosen RetentionMs. It then also counts from the arrival of the records, and keeps
-	// those from HeldFrom on.
-	IsDefault bool
-	HeldFrom  ids.Offset
+	CountsFromArrival           bool // gregor.retention.from.arrival
+	Held                        hold.Set
 }
 
-// isTooOld reports whether a part is known to exceed RetentionMs.
-func (p Policy) isTooOld(part Local, nowMs int64) bool {
-	if p.IsDefault {
+// judge reports whether a part is known to exceed RetentionMs, and whether a hold keeps it nevertheless.
+func (p Policy) judge(part Local, nowMs int64) (isTooOld, isHeld bool) {
+	nowMs = p.Held.ExpiryTime(nowMs)
+	if p.CountsFromArrival {
 		part.Timestamp = max(part.Timestamp, part.Arrival)
 	}
-	return part.isOlder(p.RetentionMs, nowMs)
+	isTooOld = part.isOlder(p.RetentionMs, nowMs)
+	return isTooOld, isTooOld && p.Held.Keeps(part.Next, nowMs-part.Timestamp)
 }
-
-func (p Policy) holds(part Local) bool { return p.IsDefault && part.Next > p.HeldFrom }
 
 // Copied returns the offset below which the replica's local records are also in finished segments. It is at least the log start.
 //
@@ -192,7 +191,8 @@ func (v *View) Retain(r *Replica, p Policy, nowMs int64) ids.Offset {
 	start := r.LogStart
 	v.eachPart(r, func(part Local) bool {
 		size -= part.Size
-		expired := p.isTooOld(part, nowMs) && !p.holds(part) || p.RetentionBytes >= 0 && size >= p.RetentionBytes
+		isTooOld, isHeld := p.judge(part, nowMs)
+		expired := isTooOld && !isHeld || p.RetentionBytes >= 0 && size >= p.RetentionBytes
 		if !expired || part.Next > limit {
 			return false
 		}
@@ -202,11 +202,11 @@ func (v *View) Retain(r *Replica, p Policy, nowMs int64) ids.Offset {
 	return start
 }
 
-// HeldBytes returns the size of the parts that exceed the retention by time, and are kept because of Policy.HeldFrom.
+// HeldBytes returns the size of the parts that exceed the retention by time, and are kept because of Policy.Held.
 func (v *View) HeldBytes(r *Replica, p Policy, nowMs int64) (bytes int64) {
 	v.eachPart(r, func(part Local) bool {
-		isTooOld := p.isTooOld(part, nowMs)
-		if isTooOld && p.holds(part) {
+		isTooOld, isHeld := p.judge(part, nowMs)
+		if isHeld {
 			bytes += part.Size
 		}
 		return isTooOld

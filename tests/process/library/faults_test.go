@@ -280,10 +280,10 @@ func TestAdvanceClockAppliesRetention(t *testing.T) {
 	must(t, c.WaitInSync(within(t, patience)))
 }
 
-func TestOldTimestampsAreKeptUnlessATestSetsARetention(t *testing.T) {
+func TestOldTimestampsAreKeptUnlessATestCountsFromThem(t *testing.T) {
 	t.Parallel()
-	week := map[string]string{"retention.ms": "604800000"}
-	c := start(t, gregor.ClusterOptions{InMemory: true, Topics: []gregor.Topic{{Name: "kept"}, {Name: "set", Configs: week}}})
+	byTimestamps := map[string]string{"gregor.retention.from.arrival": "false"}
+	c := start(t, gregor.ClusterOptions{InMemory: true, Topics: []gregor.Topic{{Name: "kept"}, {Name: "set", Configs: byTimestamps}}})
 	cl := connect(t, c.Addrs())
 	admin := kadm.NewClient(cl)
 	write := func(topic string) {
@@ -302,7 +302,7 @@ func TestOldTimestampsAreKeptUnlessATestSetsARetention(t *testing.T) {
 	if startOf("kept") != 0 {
 		t.Fatal("the default retention has deleted the record")
 	}
-	_, err := admin.AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{Name: "log.retention.ms", Value: new("604800000")}})
+	_, err := admin.AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{Name: "gregor.retention.from.arrival", Value: new("false")}})
 	must(t, err)
 	rig.Until(t, "the brokers' retention", func() bool { return startOf("kept") == 1 })
 }

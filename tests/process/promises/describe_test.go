@@ -126,7 +126,7 @@ func (d *description) configs(kind kmsg.ConfigResourceType, name string, source 
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kind, ResourceName: name}}
 	for _, c := range ask(d.client, req, func(r *kmsg.DescribeConfigsResponse) int16 { return r.Resources[0].ErrorCode }).Resources[0].Configs {
-		setByNode := c.Name == "gregor.remote.storage.owner" || c.Name == "gregor.registry.highest.id" // at any time
+		setByNode := c.Name == "gregor.remote.storage.owner" || c.Name == "gregor.registry.highest.id" || c.Name == "gregor.share.queue" // at any time
 		if c.Source == source && !setByNode {
 			d.add("config %d %q %s=%s", kind, name, c.Name, text(c.Value))
 		}

@@ -145,7 +145,7 @@ func (c *cluster) provokeMetrics(t *testing.T) {
 	})
 }
 
-// keepOldLetter makes a dead-letter topic whose only record has exceeded the default retention.
+// keepOldLetter makes a dead-letter topic whose only record has exceeded retention.ms.
 func (c *cluster) keepOldLetter(t *testing.T, admin *client) {
 	old := time.Now().AddDate(0, -1, 0)
 	admin.createTopic("old-letters", 1, "errors.deadletterqueue.group.enable=true")

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tools/admin/config"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -104,6 +106,34 @@ func (n *copied) testScheduledJobs() {
 			c.produce(last)
 			c.finishJobs(c.joinShare(name, name), append(at[after], last.Offset)...)
 		}
+		stop()
+	}
+}
+
+// testHolds lets a month pass, before and after the migration of the queues. The plain share group holds no record.
+func (n *copied) testHolds() {
+	for range 2 {
+		n.setClock(30 * 24 * time.Hour)
+		c, stop := n.start()
+		startOf := func(topic string) int64 {
+			starts, err := c.adm.ListStartOffsets(c.ctx, topic)
+			check(n.t, err, starts.Error())
+			return starts[topic][0].Offset
+		}
+		rig.Until(n.t, "the migration", func() bool {
+			own, err := config.Get(c.ctx, c.kgo, config.Resource{Kind: kmsg.ConfigResourceTypeGroupConfig, Name: "reminders"}, false)
+			return err == nil && own["gregor.share.queue"] == "true"
+		})
+		for _, topic := range []string{"queue", "reminders", "crowd"} { // unpacking has renewed the times of the files
+			c.setConfig(kmsg.ConfigResourceTypeTopic, topic, "gregor.retention.from.arrival", "false")
+		}
+		for range 2 { // the second pass of the retention proves that the first has seen all logs
+			c.produce(&kgo.Record{Topic: "queue", Timestamp: n.Clients.Written})
+			ends, err := c.adm.ListEndOffsets(c.ctx, "queue")
+			check(n.t, err)
+			rig.Until(n.t, "the retention", func() bool { return startOf("queue") == ends["queue"][0].Offset })
+		}
+		n.expect("the start of the waiting jobs", []int64{startOf("reminders"), startOf("crowd")}, "[0 0]")
 		stop()
 	}
 }

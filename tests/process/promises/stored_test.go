@@ -75,6 +75,7 @@ func TestStoredDataIsUsable(t *testing.T) {
 			"backup continues": (*copied).testBackupContinues,
 			"schemas":          (*copied).testSchemas,
 			"scheduled jobs":   (*copied).testScheduledJobs,
+			"holds":            (*copied).testHolds,
 			"undelete":         (*copied).testUndelete,
 		} {
 			t.Run(filepath.Base(name)+"/"+part, func(t *testing.T) {

@@ -2,9 +2,12 @@ package activity
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strings"
+	"time"
 
+	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/tools/admin/group"
 	"github.com/gregorbroker/gregor/tools/human"
@@ -27,6 +30,18 @@ func describeRoles(roles []extensions.TopicRole) (lines []string) {
 			} else {
 				queues = append(queues, human.Text(role.Group))
 			}
+		case extensions.RoleHeldLetters:
+			lines = append(lines, fmt.Sprintf("It keeps dead letters %s.", heldFor(role)))
+		case extensions.RoleHeldJobs:
+			if role.IsDormant {
+				continue
+			}
+			if role.Group == "" {
+				lines = append(lines, fmt.Sprintf("A queue that you may not describe holds its unfinished jobs %s.", heldFor(role)))
+			} else {
+				lines = append(lines, fmt.Sprintf("The queue %s holds its unfinished jobs %s, unless %s names it.",
+					human.Text(role.Group), heldFor(role), prop.GregorRetentionHoldIgnoredQueues.Name()))
+			}
 		default: // of a later release
 			lines = append(lines, fmt.Sprintf("The cluster needs it for %s.", human.Text(role.Kind)))
 		}
@@ -37,6 +52,13 @@ func describeRoles(roles []extensions.TopicRole) (lines []string) {
 	}
 	slices.Sort(lines)
 	return slices.Compact(lines)
+}
+
+func heldFor(role extensions.TopicRole) string {
+	if role.LimitMs < 0 || role.LimitMs > math.MaxInt64/int64(time.Millisecond) {
+		return "beyond retention.ms"
+	}
+	return "up to an age of " + human.Duration(time.Duration(role.LimitMs)*time.Millisecond)
 }
 
 // applications has the names of the groups that may be those of Kafka Streams.

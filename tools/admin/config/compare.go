@@ -25,9 +25,6 @@ const ResourcesPerRequest = 500
 type Effective struct {
 	// Values lacks the secrets, and the values that the broker does not report.
 	Values map[string]string
-	// IsRetentionDefault means that nobody has chosen the retention by time, and that the broker is gregor. Such a
-	// retention keeps unfinished jobs and dead letters, and also counts from the arrival of records.
-	IsRetentionDefault bool
 }
 
 // Comparison has the values of a resource before and after an edit. Both are empty if the resource cannot be read.
@@ -98,10 +95,7 @@ func describeEdited(ctx context.Context, cl *kgo.Client, edits []Edit) []kmsg.De
 
 func compare(edit Edit, r kmsg.DescribeConfigsResponseResource) Comparison {
 	c := Comparison{Edit: edit, Before: Effective{Values: map[string]string{}}, After: Effective{Values: map[string]string{}}}
-	inherited, isTagged := extensions.InheritedTag.Get(&r.UnknownTags)
-	if !isTagged { // the last release does not say whether its retention is the default
-		_, inherited.IsRetentionDefault = Values(&r)[prop.GregorDeletionProtection.Name()]
-	}
+	inherited, _ := extensions.InheritedTag.Get(&r.UnknownTags)
 	for _, entry := range r.Configs {
 		if entry.IsSensitive {
 			continue
@@ -122,12 +116,6 @@ func compare(edit Edit, r kmsg.DescribeConfigsResponseResource) Comparison {
 		}
 		c.Before.add(entry.Name, before)
 		c.After.add(entry.Name, after)
-		if entry.Name == prop.RetentionMs.Name() || entry.Name == prop.LogRetentionMs.Name() {
-			_, isSet := edit.Set[entry.Name]
-			c.Before.IsRetentionDefault = inherited.IsRetentionDefault && !own(edit.Resource, entry.Source)
-			c.After.IsRetentionDefault = c.Before.IsRetentionDefault && !isSet ||
-				inherited.IsRetentionDefault && slices.Contains(edit.Remove, entry.Name)
-		}
 	}
 	return c
 }

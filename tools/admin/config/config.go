@@ -94,10 +94,23 @@ func describe(ctx context.Context, cl kmsg.Requestor, of Resource, req *kmsg.Des
 
 // Ask returns the answer for each of several resources, with only some keys if they are given. Each has its own error code.
 func Ask(ctx context.Context, to kmsg.Requestor, kind kmsg.ConfigResourceType, names []string, keys ...string) ([]kmsg.DescribeConfigsResponseResource, error) {
-	if len(names) == 0 {
+	return ask(ctx, to, describeRequest(kind, names, keys))
+}
+
+// AskWithHidden is like Ask, and adds the keys of DescribeWithHidden.
+func AskWithHidden(ctx context.Context, to kmsg.Requestor, kind kmsg.ConfigResourceType, names []string) ([]kmsg.DescribeConfigsResponseResource, error) {
+	req := describeRequest(kind, names, nil)
+	for i := range req.Resources {
+		extensions.AllConfigsTag.Set(&req.Resources[i].UnknownTags)
+	}
+	return ask(ctx, to, req)
+}
+
+func ask(ctx context.Context, to kmsg.Requestor, req *kmsg.DescribeConfigsRequest) ([]kmsg.DescribeConfigsResponseResource, error) {
+	if len(req.Resources) == 0 {
 		return nil, nil
 	}
-	resp, err := describeRequest(kind, names, keys).RequestWith(ctx, to)
+	resp, err := req.RequestWith(ctx, to)
 	if err != nil {
 		return nil, err
 	}

@@ -17,7 +17,7 @@ const (
 	maxHeldNotes   = 10
 )
 
-// heldRecords is a check. It names the queues and dead-letter topics whose records exceed the default retention.
+// heldRecords is a check. It names the queues and dead-letter topics whose records exceed retention.ms.
 func (r nodeChecks) heldRecords() {
 	all := sumHeld(r.nodes)
 	for _, h := range all[:min(len(all), maxHeldNotes)] {
@@ -52,16 +52,16 @@ func sumHeld(nodes []nodeReport) []extensions.HeldRecords {
 
 func explainHeld(h extensions.HeldRecords) (where, problem, advice string) {
 	size, topic := human.Bytes(h.Bytes), shellWordOr(h.Topic, "<the topic>")
-	limit := fmt.Sprintf("choose a limit with 'gregor config set topic %s retention.ms=…'", topic)
+	limit := fmt.Sprintf("choose a limit with 'gregor config set topic %s %s=…'", topic, prop.GregorRetentionHoldMs.Name())
 	switch h.Reason {
 	case extensions.HoldsJobs:
 		return "share group " + h.Group,
-			fmt.Sprintf("it holds back %s of %s on all replicas, which the default retention would delete", size, h.Topic),
-			fmt.Sprintf("Let its workers finish the jobs, remove it with 'gregor share delete %s', or %s",
-				shellWordOr(h.Group, "<the group>"), limit)
+			fmt.Sprintf("it holds back %s of %s on all replicas, which retention.ms would delete", size, h.Topic),
+			fmt.Sprintf("Let its workers finish the jobs, end its hold by adding it to the topic's %s, or %s",
+				prop.GregorRetentionHoldIgnoredQueues.Name(), limit)
 	case extensions.HoldsLetters:
 		return "topic " + h.Topic,
-			fmt.Sprintf("it keeps %s of dead letters on all replicas, which the default retention would delete", size),
+			fmt.Sprintf("it keeps %s of dead letters on all replicas, which retention.ms would delete", size),
 			fmt.Sprintf("Redrive the letters that you need, and then run 'gregor topic empty %[1]s', or %[2]s. "+
 				"If it is no longer a dead-letter topic, run 'gregor config unset topic %[1]s %[3]s'",
 				topic, limit, prop.ErrorsDeadletterqueueGroupEnable.Name())

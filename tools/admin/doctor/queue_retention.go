@@ -32,14 +32,17 @@ type backlog struct {
 	outlooks     map[int32]extensions.Outlook // by partition; none from Apache Kafka
 }
 
-// isHeld reports whether the brokers keep the jobs beyond retention.ms.
-func (b backlog) isHeld() bool {
+// ageLimit returns the setting that limits the age of the jobs, and its value. The value is "-1" if they are held at any age.
+func (b backlog) ageLimit(retentionMs string) (key, ms string) {
 	for _, o := range b.outlooks {
 		if o.IsHeld {
-			return true
+			return prop.GregorRetentionHoldMs.Name(), "-1"
+		}
+		if o.HeldMs > 0 {
+			return prop.GregorRetentionHoldMs.Name(), strconv.FormatInt(o.HeldMs, 10)
 		}
 	}
-	return false
+	return prop.RetentionMs.Name(), retentionMs
 }
 
 // backlogs asks the coordinator of share groups. Other checks report partitions without an answer.
@@ -67,7 +70,7 @@ func (r *Report) backlogs(ctx context.Context, v *visit, groups []string) (out [
 
 // expiringJobs reports share groups whose unfinished records are about to be deleted.
 func (r *Report) expiringJobs(ctx context.Context, brokers []*visit, backlogs []backlog, stats map[string][]extensions.ShareStats, now time.Time) {
-	policy, byAge, bySize := prop.CleanupPolicy.Name(), prop.RetentionMs.Name(), prop.RetentionBytes.Name()
+	policy, retention, bySize := prop.CleanupPolicy.Name(), prop.RetentionMs.Name(), prop.RetentionBytes.Name()
 	for _, b := range backlogs {
 		maps.DeleteFunc(b.lags, func(p int32, lag int64) bool { // the lag leaves out scheduled jobs
 			return lag == 0 && b.outlooks[p].Scheduled == 0 && !slices.ContainsFunc(stats[b.group], func(s extensions.ShareStats) bool {
@@ -77,16 +80,15 @@ func (r *Report) expiringJobs(ctx context.Context, brokers []*visit, backlogs []
 		if len(b.lags) == 0 {
 			continue
 		}
-		own := r.configs(ctx, brokers[0], retentionCheck, kmsg.ConfigResourceTypeTopic, []string{b.topic}, policy, byAge, bySize)[b.topic]
+		own := r.configs(ctx, brokers[0], retentionCheck, kmsg.ConfigResourceTypeTopic, []string{b.topic}, policy, retention, bySize)[b.topic]
 		if !strings.Contains(own[policy], "delete") {
 			continue
 		}
-		r.jobsBeyondRetention(b, own[byAge])
+		byAge, age := b.ageLimit(own[retention])
+		own[byAge] = age
+		r.jobsBeyondRetention(b, byAge, age)
 		ms, _ := strconv.ParseFloat(own[byAge], 64)
 		bytes, _ := strconv.ParseFloat(own[bySize], 64)
-		if b.isHeld() {
-			ms = 0
-		}
 		before := now.UnixMilli() - int64(ms*retentionUsed)
 		reached := askEach(r, holdersOf(b.topic, brokers), func(r *Report, v *visit) (key string) {
 			if ms > 0 && before > 0 && r.hasOlderJobs(ctx, v, b, stats[b.group], before) {
@@ -104,15 +106,15 @@ func (r *Report) expiringJobs(ctx context.Context, brokers []*visit, backlogs []
 }
 
 // jobsBeyondRetention reports scheduled jobs that retention will delete before they are due.
-func (r *Report) jobsBeyondRetention(b backlog, retentionMs string) {
+func (r *Report) jobsBeyondRetention(b backlog, key, ms string) {
 	var n int64
 	for _, o := range b.outlooks {
 		n += o.Expiring
 	}
 	if n > 0 {
 		r.add(JobsExpire, "share group "+b.group,
-			fmt.Sprintf("%s scheduled beyond retention.ms=%s of %s, and will be deleted without a dead letter", human.Count(int(n), "job is", "jobs are"), retentionMs, b.topic),
-			fmt.Sprintf("Raise the limit above the longest wait with 'gregor config set topic %s retention.ms=…'", b.topic))
+			fmt.Sprintf("%s scheduled beyond %s=%s of %s, and will be deleted without a dead letter", human.Count(int(n), "job is", "jobs are"), key, ms, b.topic),
+			fmt.Sprintf("Raise the limit above the longest wait with 'gregor config set topic %s %s=…'", b.topic, key))
 	}
 }
 

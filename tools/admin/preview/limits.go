@@ -26,6 +26,7 @@ const (
 	byUncleanElection
 	byJobAge
 	byLosingLetters
+	byEndingQueue
 )
 
 // tightening is a mechanism that deletes more after an edit.
@@ -35,8 +36,8 @@ type tightening struct {
 	key string
 	// limit is the new age in ms, or the new size in bytes. It is unknownLimit if the broker does not report it.
 	limit int64
-	// endsDefault means that only the protection of the default retention ends, while the limit is not lower.
-	endsDefault bool
+	// endsHolds means that records lose a protection from the retention by time, while that retention stays the same.
+	endsHolds bool
 }
 
 const unknownLimit = -1
@@ -55,6 +56,10 @@ var (
 	lettersKey     = prop.ErrorsDeadletterqueueGroupEnable.Name()
 	letterTopicKey = prop.ErrorsDeadletterqueueTopicName.Name()
 	jobAgeKey      = prop.GregorShareMaxAgeMs.Name()
+	queueKey       = prop.GregorShareQueue.Name()
+	holdKey        = prop.GregorRetentionHoldMs.Name()
+	ignoredKey     = prop.GregorRetentionHoldIgnoredQueues.Name()
+	arrivalKey     = prop.GregorRetentionFromArrival.Name()
 )
 
 func (k keyNames) list() []string { return []string{k.policy, k.ms, k.bytes, k.minLag, k.tombstoneMs} }
@@ -62,7 +67,8 @@ func (k keyNames) list() []string { return []string{k.policy, k.ms, k.bytes, k.m
 // canDelete reports whether some value of a key lets the brokers delete more. The local retention does not, because
 // it deletes only segments that are in tiered storage.
 func canDelete(key string) bool {
-	return slices.Contains(slices.Concat(topicKeys.list(), brokerKeys.list(), []string{tieringKey, uncleanKey, lettersKey, letterTopicKey, jobAgeKey, suspensionKey}), key)
+	return slices.Contains(slices.Concat(topicKeys.list(), brokerKeys.list(), []string{tieringKey, uncleanKey, lettersKey, letterTopicKey, jobAgeKey, suspensionKey,
+		queueKey, holdKey, ignoredKey, arrivalKey}), key)
 }
 
 // limitOf parses a retention. The broker has validated it.
@@ -87,6 +93,9 @@ func tightenings(c config.Comparison) []tightening {
 		}
 		if next, _ := e.newValue(letterTopicKey); e.changes(letterTopicKey) && next == "" && c.Before.Values[letterTopicKey] != "" {
 			found = append(found, tightening{mechanism: byLosingLetters, key: letterTopicKey})
+		}
+		if strings.EqualFold(c.Before.Values[queueKey], "true") && e.switchesTo(queueKey, false) {
+			found = append(found, tightening{mechanism: byEndingQueue, key: queueKey})
 		}
 		return found
 	case kmsg.ConfigResourceTypeBroker:
@@ -146,6 +155,29 @@ func (e edited) policy(key, part string) (applies, isAdded bool) {
 	return applies || e.Kind == kmsg.ConfigResourceTypeBroker, isAdded // a topic may have its own policy
 }
 
+// endedHolds returns the ways in which more records become subject to a retention by time, whose limit is in ms.
+func (e edited) endedHolds(limit int64) (found []tightening) {
+	if e.lowers(holdKey) {
+		found = append(found, tightening{byAge, holdKey, max(limit, e.newLimit(holdKey)), true})
+	}
+	if e.addsElement(ignoredKey) {
+		found = append(found, tightening{byAge, ignoredKey, limit, true})
+	}
+	for _, key := range []string{lettersKey, arrivalKey} {
+		if e.switchesTo(key, false) && e.Before.Values[holdKey] != "" { // Apache Kafka has neither protection
+			found = append(found, tightening{byAge, key, limit, true})
+		}
+	}
+	return found
+}
+
+// addsElement reports whether a list gets an element that it does not have.
+func (e edited) addsElement(key string) bool {
+	isSeparator := func(r rune) bool { return r == ',' || r == ' ' }
+	old := strings.FieldsFunc(e.Before.Values[key], isSeparator)
+	return slices.ContainsFunc(strings.FieldsFunc(e.Set[key], isSeparator), func(s string) bool { return !slices.Contains(old, s) })
+}
+
 func (e edited) logTightenings(k keyNames) (found []tightening) {
 	deletes, addsDeletion := e.policy(k.policy, "delete")
 	compacts, addsCompaction := e.policy(k.policy, "compact")
@@ -158,10 +190,9 @@ func (e edited) logTightenings(k keyNames) (found []tightening) {
 		add(byAge, k.policy, k.ms)
 	case e.lowers(k.ms):
 		add(byAge, k.ms, k.ms)
-	case e.Before.IsRetentionDefault && !e.After.IsRetentionDefault:
-		found = append(found, tightening{byAge, k.ms, e.newLimit(k.ms), true})
-	case e.Before.IsRetentionDefault && e.switchesTo(lettersKey, false):
-		add(byAge, lettersKey, k.ms)
+	}
+	if deletes && e.newLimit(k.ms) != noLimit {
+		found = append(found, e.endedHolds(e.newLimit(k.ms))...)
 	}
 	switch {
 	case !deletes || e.newLimit(k.bytes) == noLimit:

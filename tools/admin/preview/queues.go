@@ -57,7 +57,7 @@ func readReaders(ctx context.Context, cl *kgo.Client, topics admin.Topics) topic
 	return out
 }
 
-// mayHoldJobs reports whether the default retention may keep unfinished jobs in a topic.
+// mayHoldJobs reports whether a hold may keep unfinished jobs in a topic.
 func (t topicReaders) mayHoldJobs(topic string) bool {
 	return t.err != nil || t.omitsHidden || slices.ContainsFunc(t.byTopic[topic], func(r share.Reader) bool { return r.IsHeld && r.Unfinished != 0 })
 }
@@ -91,13 +91,16 @@ func QueueEdit(ctx context.Context, cl *kgo.Client, edit config.Edit, addedJobs 
 	return list
 }
 
-// describeGivenUp returns the consequence of a queue's new maximum age, or of the loss of its dead-letter topic.
+// describeGivenUp returns the consequence of a queue's new maximum age, or of the loss of its dead-letter topic or holds.
 func describeGivenUp(c config.Comparison, t tightening, unfinished int64) consequence.Consequence {
 	d := consequence.Consequence{Kind: consequence.Skips, Subject: c.Name, Key: t.key, Of: "records", Count: unfinished, IsUpperBound: true, Grows: true}
 	letters, _ := edited{c}.newValue(letterTopicKey)
 	d.IsFinal = letters == "" && unfinished != 0
 	age := human.Duration(duration(t.limit))
 	switch {
+	case t.mechanism == byEndingQueue:
+		d.IsFinal = unfinished != 0
+		d.Text = fmt.Sprintf("The group %s is no longer a queue, so retention.ms deletes its unfinished jobs without a dead letter.", c.Name)
 	case t.mechanism == byLosingLetters:
 		d.Text = fmt.Sprintf("The queue %s drops each job that is rejected, fails too often or grows too old, without a dead letter.", c.Name)
 	case letters == "":

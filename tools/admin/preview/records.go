@@ -110,14 +110,14 @@ type extents struct {
 	firstNewer  map[int64]map[ids.TopicPartition]admin.Offset // by the age in ms
 	localStarts map[ids.TopicPartition]admin.Offset
 	dirs        []logdir.Dir
-	readers     topicReaders   // of the topics that lose the default retention
+	readers     topicReaders   // of the topics whose holds end
 	jobs        []share.Reader // of the edited queues
 	jobsErr     error
 }
 
 func readExtents(ctx context.Context, cl *kgo.Client, compared []config.Comparison) *extents {
 	var all, sized, leavingTiers, queues []string
-	endsDefault := false
+	endsHolds := false
 	byLimit := map[int64][]string{}
 	for _, c := range compared {
 		found := tightenings(c)
@@ -129,7 +129,7 @@ func readExtents(ctx context.Context, cl *kgo.Client, compared []config.Comparis
 		}
 		all = append(all, c.Name)
 		for _, t := range found {
-			endsDefault = endsDefault || t.endsDefault
+			endsHolds = endsHolds || t.endsHolds
 			switch {
 			case (t.mechanism == byAge || t.mechanism == byCompaction && t.limit > 0) && t.limit != unknownLimit:
 				byLimit[t.limit] = append(byLimit[t.limit], c.Name)
@@ -145,7 +145,7 @@ func readExtents(ctx context.Context, cl *kgo.Client, compared []config.Comparis
 		x.firstNewer[ms] = x.list(names, max(time.Now().UnixMilli()-ms, 0), searchTimeout)
 	}
 	x.localStarts = x.list(leavingTiers, admin.LocalStart, offsetsTimeout)
-	if endsDefault && slices.ContainsFunc(all, func(name string) bool { return x.countAll(name) != 0 }) {
+	if endsHolds && slices.ContainsFunc(all, func(name string) bool { return x.countAll(name) != 0 }) {
 		x.readers = readReaders(ctx, cl, x.topics)
 	}
 	x.jobs, x.jobsErr = share.Readers(ctx, cl, queues)
@@ -201,7 +201,7 @@ func (x *extents) count(d *consequence.Consequence, c config.Comparison, t tight
 	case t.mechanism == byAge:
 		d.Count = x.countBefore(c.Name, x.firstNewer[t.limit])
 		hasLetters := strings.EqualFold(c.Before.Values[lettersKey], "true")
-		d.IsFinal = d.Count != 0 || !t.endsDefault || hasLetters || x.readers.mayHoldJobs(c.Name)
+		d.IsFinal = d.Count != 0 || !t.endsHolds || hasLetters || x.readers.mayHoldJobs(c.Name)
 	case t.mechanism == bySize && !tiered.IsTiered(c.Before.Values):
 		d.Count = x.excessBytes(c.Name, t.limit, x.dirs)
 	case t.mechanism == byLeavingTiers:
@@ -212,6 +212,24 @@ func (x *extents) count(d *consequence.Consequence, c config.Comparison, t tight
 	case t.mechanism == byCompaction:
 		d.Count = stored
 	}
+}
+
+// describeHolds says which of the old records a retention by time spares, or no longer does.
+func describeHolds(c config.Comparison, t tightening) string {
+	switch t.key {
+	case holdKey:
+		return " That now includes unfinished jobs and dead letters."
+	case ignoredKey:
+		return " That now includes the unfinished jobs of the named queues."
+	case lettersKey:
+		return " That now includes its dead letters."
+	case arrivalKey:
+		return " That now includes new records with old timestamps."
+	}
+	if c.After.Values[holdKey] == "-1" {
+		return " They keep the unfinished jobs that queues hold, and dead letters."
+	}
+	return ""
 }
 
 func describe(d consequence.Consequence, c config.Comparison, t tightening) string {
@@ -228,11 +246,7 @@ func describe(d consequence.Consequence, c config.Comparison, t tightening) stri
 	switch t.mechanism {
 	case byAge:
 		rule = fmt.Sprintf("The brokers delete the records of %s that are older than %s, a segment at a time.", where, age)
-		if c.Before.IsRetentionDefault && (!c.After.IsRetentionDefault || t.key == lettersKey) {
-			rule += " Unlike the default retention, this includes unfinished jobs, dead letters, and new records with old timestamps."
-		} else if c.After.IsRetentionDefault {
-			rule += " This default retention keeps unfinished jobs, dead letters, and records that have arrived within that time."
-		}
+		rule += describeHolds(c, t)
 	case bySize:
 		rule = fmt.Sprintf("The brokers delete the oldest segments of %s where a partition exceeds %s.", where, size)
 	case byCompaction:

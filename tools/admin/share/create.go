@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/tools/admin"
 	"github.com/gregorbroker/gregor/tools/admin/config"
@@ -127,6 +128,11 @@ func (c *Creation) Run(ctx context.Context, cl *kgo.Client, g *Group) (*Created,
 	if !c.DryRun {
 		if err := c.store(ctx, g, out, differs, isNew || !StartsAtBeginning(own)); err != nil {
 			return nil, err
+		}
+		if becomesQueue && len(present) > 0 && configs.IsQueue(out.Settings) {
+			if err := g.askForHolds(ctx, present); err != nil && !errors.Is(err, kerr.NonEmptyGroup) {
+				c.Warnings = append(c.Warnings, fmt.Sprintf("the queue holds its unfinished jobs only after a worker's next fetch: %v", err))
+			}
 		}
 		if becomesQueue && len(present)+len(out.Started) == 0 && len(c.Topics) > 0 {
 			c.checkFasterWorkers(ctx, cl, g, own)
@@ -268,8 +274,8 @@ func (c *Creation) addDefaults(own map[string]string, isNew bool) {
 	}
 }
 
-// addDispatch gives the group gregor's dispatch, which any value of gregor.share.order selects. A cluster with Apache Kafka
-// refuses that key, and gets a queue without it.
+// addDispatch makes the group a queue with gregor's dispatch. The controller adds gregor.share.queue to any option, as soon as
+// an upgrade allows that. A cluster with Apache Kafka refuses the option, and gets a queue without it.
 func (c *Creation) addDispatch(ctx context.Context, g *Group, own map[string]string) error {
 	key := prop.GregorShareOrder.Name()
 	if own[key] != "" || c.Set[key] != "" {

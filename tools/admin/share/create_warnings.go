@@ -32,13 +32,12 @@ func (c *Creation) findWarnings(ctx context.Context, cl *kgo.Client, g *Group, s
 	if s.of("isolation") == "" {
 		warnings = append(warnings, "the group also gets the records of aborted transactions; --isolation read_committed leaves them out")
 	}
-	isHeld := s.of("order") != "" && !hasChosenRetention(ctx, cl, g)
 	for _, name := range c.Topics {
-		warnings = append(warnings, s.jobWarnings(ctx, cl, name, isHeld)...)
+		warnings = append(warnings, s.jobWarnings(ctx, cl, name, g.name)...)
 	}
 	if name := s[LetterTopicKey]; name != "" {
 		// The command has read these settings before, unless it is a dry run that would create the topic.
-		if l, _ := limitsOf(ctx, cl, name, isHeld); l.retention > 0 {
+		if l, _ := limitsOf(ctx, cl, name, ""); l.retention > 0 {
 			warnings = append(warnings, l.warning(name, "dead letters"))
 		}
 	}
@@ -46,8 +45,8 @@ func (c *Creation) findWarnings(ctx context.Context, cl *kgo.Client, g *Group, s
 }
 
 // jobWarnings returns the ways in which a topic deletes unfinished jobs.
-func (s queueSettings) jobWarnings(ctx context.Context, cl *kgo.Client, name string, isHeld bool) (warnings []string) {
-	l, err := limitsOf(ctx, cl, name, isHeld)
+func (s queueSettings) jobWarnings(ctx context.Context, cl *kgo.Client, name, queue string) (warnings []string) {
+	l, err := limitsOf(ctx, cl, name, queue)
 	if err != nil {
 		return []string{fmt.Sprintf("not checked whether %s keeps its jobs until they are finished: %v", name, err)}
 	}
@@ -58,9 +57,9 @@ func (s queueSettings) jobWarnings(ctx context.Context, cl *kgo.Client, name str
 	switch {
 	case l.retention == 0:
 	case delayMs >= l.retention.Milliseconds():
-		warnings = append(warnings, fmt.Sprintf("%s deletes its jobs after %v, before they are due; raise its retention.ms", name, l.retention))
+		warnings = append(warnings, fmt.Sprintf("%s deletes its jobs after %v, before they are due, %s", name, l.retention, l.cause))
 	case s.isOn("scheduled"):
-		warnings = append(warnings, fmt.Sprintf("%s deletes a job that is scheduled more than %v ahead; raise its retention.ms for such jobs", name, l.retention))
+		warnings = append(warnings, fmt.Sprintf("%s deletes a job that is scheduled more than %v ahead, %s", name, l.retention, l.cause))
 	default:
 		warnings = append(warnings, l.warning(name, "unfinished jobs"))
 	}

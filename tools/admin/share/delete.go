@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/tools/admin"
 	"github.com/gregorbroker/gregor/tools/admin/config"
 	"github.com/gregorbroker/gregor/tools/admin/consequence"
@@ -89,5 +90,5 @@ func (g *Group) previewDeletion(ctx context.Context, cl *kgo.Client, settings []
 
 // IsSetting reports whether a key of a group's configuration applies to share groups.
 func IsSetting(key string) bool {
-	return strings.HasPrefix(key, "share.") || strings.HasPrefix(key, "gregor.share.") || strings.HasPrefix(key, "errors.deadletterqueue.")
+	return strings.HasPrefix(key, "share.") || strings.HasPrefix(key, configs.QueueKeyPrefix) || strings.HasPrefix(key, "errors.deadletterqueue.")
 }

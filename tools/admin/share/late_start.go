@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/tools/admin"
 	"github.com/gregorbroker/gregor/tools/human"
@@ -21,12 +22,7 @@ import (
 // IsQueue reports whether a group with these settings of its own has been made a queue. Apache Kafka rejects
 // gregor.share.*, so a queue there has only the other two defaults.
 func IsQueue(own map[string]string) bool {
-	for key := range own {
-		if strings.HasPrefix(key, "gregor.share.") {
-			return true
-		}
-	}
-	return own[offsetResetKey] != "" && own[prop.ShareIsolationLevel.Name()] != ""
+	return configs.IsQueue(own) || own[offsetResetKey] != "" && own[prop.ShareIsolationLevel.Name()] != ""
 }
 
 // LateStartError means that the workers of a new queue had passed its start already. The cluster does not know whether they

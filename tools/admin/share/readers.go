@@ -21,7 +21,7 @@ import (
 type Reader struct {
 	Group, Topic string
 	Unfinished   int64 // jobs, including scheduled ones; -1 if the number is not known
-	IsHeld       bool  // the default retention keeps these jobs
+	IsHeld       bool  // a hold keeps these jobs beyond retention.ms
 	IsOrdered    bool  // false if the user may not read its settings
 }
 
@@ -71,7 +71,7 @@ func (r *Reader) count(partitions []kmsg.DescribeShareGroupOffsetsResponseGroupT
 	for _, p := range partitions {
 		outlook, _ := extensions.OutlookTag.Get(&p.UnknownTags)
 		r.Unfinished += max(p.Lag, 0) + outlook.Scheduled
-		r.IsHeld = r.IsHeld || outlook.IsHeld || p.ErrorCode != 0
+		r.IsHeld = r.IsHeld || outlook.IsHeld || outlook.HeldMs > 0 || p.ErrorCode != 0
 		isKnown = isKnown && p.ErrorCode == 0 && (p.Lag >= 0 || p.StartOffset < 0)
 	}
 	if !isKnown {

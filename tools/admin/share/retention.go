@@ -13,66 +13,89 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/extensions"
+	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/tools/admin"
 	"github.com/gregorbroker/gregor/tools/admin/config"
 )
 
 // maxWarnedRetention is a retention that stands for no limit.
 const maxWarnedRetention = 100 * 365 * 24 * time.Hour
 
-func isDefault(e config.Entry) bool { return e.Source == kmsg.ConfigSourceDefaultConfig.String() }
-
-// hasChosenRetention reports whether the brokers have log.retention.hours or log.retention.minutes. As in Kafka,
-// a topic shows that retention as a default.
-func hasChosenRetention(ctx context.Context, cl *kgo.Client, g *Group) bool {
-	broker := config.Resource{Kind: kmsg.ConfigResourceTypeBroker, Name: strconv.Itoa(int(g.node))}
-	if entries, err := config.Describe(ctx, g.coordinator, broker, true); err == nil {
-		return slices.ContainsFunc(entries, func(e config.Entry) bool {
-			return !isDefault(e) && (e.Key == prop.LogRetentionHours.Name() || e.Key == prop.LogRetentionMinutes.Name())
-		})
-	}
-	// A team may not read the brokers' settings, but the coordinator says whether the jobs of a topic are held.
-	for _, t := range AskOutlooks(ctx, cl, g.name)[g.name].Topics {
-		isExposed := slices.ContainsFunc(t.Partitions, func(p kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition) bool {
-			outlook, isKnown := extensions.OutlookTag.Get(&p.UnknownTags)
-			return isKnown && !outlook.IsHeld
-		})
-		if !isExposed {
-			continue
-		}
-		own, err := config.Get(ctx, cl, topicResource(t.Topic), false)
-		if err == nil && own[prop.RetentionMs.Name()] == "" {
-			return true
-		}
-	}
-	return false
-}
-
 // topicLimits says how a topic deletes the records that a queue needs.
 type topicLimits struct {
 	isCompacted bool
 	retention   time.Duration // 0 if the topic keeps them at any age
+	cause       string        // of that retention, with the fix
 }
 
-// limitsOf ignores the default retention if isHeld says that this retention keeps jobs and letters.
-func limitsOf(ctx context.Context, cl *kgo.Client, name string, isHeld bool) (l topicLimits, _ error) {
-	entries, err := config.Describe(ctx, cl, topicResource(name), true)
+// limitsOf returns the limits for the jobs of a queue, or for dead letters if queue is empty.
+func limitsOf(ctx context.Context, cl *kgo.Client, name, queue string) (l topicLimits, _ error) {
+	entries, err := config.DescribeWithHidden(ctx, cl, topicResource(name))
 	topic := map[string]string{}
 	for _, e := range entries {
-		keepsJobs := e.Key == prop.RetentionMs.Name() && isDefault(e) && isHeld
-		if e.Value != nil && !keepsJobs {
+		if e.Value != nil {
 			topic[e.Key] = *e.Value
 		}
 	}
 	policy := topic[prop.CleanupPolicy.Name()]
 	l.isCompacted = strings.Contains(policy, "compact")
 	ms, notSet := strconv.ParseInt(topic[prop.RetentionMs.Name()], 10, 64)
-	if notSet == nil && ms >= 0 && ms <= maxWarnedRetention.Milliseconds() && strings.Contains(policy, "delete") {
-		l.retention = time.Duration(max(ms, 1)) * time.Millisecond
+	if notSet != nil || ms < 0 || !strings.Contains(policy, "delete") {
+		return l, err
+	}
+	holdKey, ignoredKey := prop.GregorRetentionHoldMs.Name(), prop.GregorRetentionHoldIgnoredQueues.Name()
+	heldMs, isKafka := strconv.ParseInt(topic[holdKey], 10, 64)
+	isQueue := func(element string) bool { return queue != "" && strings.TrimSpace(element) == queue }
+	l.cause = fmt.Sprintf("because of its %s; 'gregor config set topic %s %[1]s=-1' keeps them", holdKey, name)
+	switch {
+	case isKafka != nil:
+		l.cause = fmt.Sprintf("because of its retention.ms; 'gregor config set topic %s retention.ms=-1' keeps all its records", name)
+	case slices.ContainsFunc(strings.Split(topic[ignoredKey], ","), isQueue):
+		heldMs, l.cause = 0, "because its "+ignoredKey+" names the queue"
+	case heldMs < 0:
+		heldMs, l.cause = ruleLimitOf(ctx, cl, name, queue), "because a topic rule allows no more; a rule for "+holdKey+" can allow more"
+	}
+	if ms = max(ms, heldMs, 1); heldMs >= 0 && ms <= maxWarnedRetention.Milliseconds() {
+		l.retention = time.Duration(ms) * time.Millisecond
 	}
 	return l, err
 }
 
+// ruleLimitOf returns the limit of a stored hold, or -1. A dry run has made no hold.
+func ruleLimitOf(ctx context.Context, cl *kgo.Client, name, queue string) int64 {
+	topics, err := admin.DescribeTopics(ctx, cl, []string{name})
+	if err != nil {
+		return -1
+	}
+	kind := extensions.RoleHeldJobs
+	if queue == "" {
+		kind = extensions.RoleHeldLetters
+	}
+	roles, _, _ := extensions.GetTopicRoles.Send(ctx, cl.Request, []ids.TopicID{topics[name].TopicID})
+	for _, r := range roles {
+		if r.Kind == kind && r.Group == queue {
+			return r.LimitMs
+		}
+	}
+	return -1
+}
+
 func (l topicLimits) warning(topic, records string) string {
-	return fmt.Sprintf("%s deletes %s after %v, because of its retention.ms or the brokers' log.retention.*; "+
-		"'gregor config set topic %[1]s retention.ms=-1' keeps all its records", topic, records, l.retention)
+	return fmt.Sprintf("%s deletes %s after %v, %s", topic, records, l.retention, l.cause)
+}
+
+// askForHolds gets a new queue its holds on the topics that it has started as a plain group. The request changes no
+// offset, and the broker makes the holds even if it then rejects the request because of members.
+func (g *Group) askForHolds(ctx context.Context, started map[topicPartition]int64) error {
+	req := kmsg.NewPtrAlterShareGroupOffsetsRequest()
+	req.GroupID = g.name
+	isNamed := map[string]bool{}
+	for tp := range started {
+		if !isNamed[tp.topic] {
+			isNamed[tp.topic] = true
+			req.Topics = append(req.Topics, kmsg.AlterShareGroupOffsetsRequestTopic{Topic: tp.topic})
+		}
+	}
+	_, err := SendStarts(ctx, g.coordinator, req)
+	return err
 }

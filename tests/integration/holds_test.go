@@ -43,14 +43,16 @@ func wantStarts(r *rig.Rig, want map[string]int64) {
 	}
 }
 
-func TestDefaultRetentionKeepsUnfinishedJobsAndDeadLetters(t *testing.T) {
+func TestRetentionKeepsUnfinishedJobsAndDeadLetters(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
 		c := startOrder(t, frequentRetention(3), deliverAtSetting, "true")
 		c.CreateTopic("chosen", map[string]string{"retention.ms": "604800000"}, []int32{1})
 		c.CreateTopic("letters", map[string]string{"errors.deadletterqueue.group.enable": "true"}, []int32{1})
 		c.CreateTopic("plain", nil, []int32{1})
-		c.share("create workers chosen")
-		for _, topic := range []string{"chosen", "letters", "plain"} {
+		c.CreateTopic("limited", map[string]string{"gregor.retention.hold.ms": "0"}, []int32{1})
+		c.CreateTopic("ignoring", map[string]string{"gregor.retention.hold.ignored.queues": "other,workers"}, []int32{1})
+		c.share("create workers chosen limited ignoring")
+		for _, topic := range []string{"chosen", "letters", "plain", "limited", "ignoring"} {
 			rig.ProduceAt(c.Ctx, t, c.Client, topic, time.Now().UnixMilli())
 		}
 		c.produceAt("a", msIn(30*wholeDay))
@@ -62,7 +64,7 @@ func TestDefaultRetentionKeepsUnfinishedJobsAndDeadLetters(t *testing.T) {
 			t.Fatalf("doctor says that the job will be deleted:\n%s", out)
 		}
 		c.Must(c.AdvanceClock(2 * wholeDay))
-		wantStarts(c.Rig, map[string]int64{"jobs": 0, "letters": 0, "chosen": 1, "plain": 1})
+		wantStarts(c.Rig, map[string]int64{"jobs": 0, "letters": 0, "chosen": 0, "plain": 1, "limited": 1, "ignoring": 1})
 		out, _ := c.CommandAt(1, cli.DoctorCommand())
 		page, err := c.Metrics(1)
 		c.Must(err)
@@ -92,16 +94,17 @@ func TestShareGroupWithKafkasDefaultsHoldsNothingBack(t *testing.T) {
 }
 
 // A replica that was copied later must neither delete the records early, nor keep them for another week.
-func TestDefaultRetentionCountsFromTheArrival(t *testing.T) {
+func TestRetentionCountsFromTheArrival(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
 		c := startTieredWith(t, frequentRetention(2))
 		c.CreateTopic("late", nil, []int32{1})
 		c.CreateTopic("chosen", map[string]string{"retention.ms": "604800000"}, []int32{1})
+		c.CreateTopic("stamps", map[string]string{"gregor.retention.from.arrival": "false"}, []int32{1})
 		c.create("tiered", []int32{1})
-		for _, topic := range []string{"late", "chosen", "tiered"} {
+		for _, topic := range []string{"late", "chosen", "stamps", "tiered"} {
 			rig.ProduceAt(c.Ctx, t, c.Client, topic, time.Now().Add(-30*wholeDay).UnixMilli())
 		}
-		wantStarts(&c.Rig, map[string]int64{"late": 0, "tiered": 0, "chosen": 1})
+		wantStarts(&c.Rig, map[string]int64{"late": 0, "tiered": 0, "chosen": 0, "stamps": 1})
 		c.awaitSegments("tiered", 1)
 		c.Must(c.AdvanceClock(6 * wholeDay))
 		c.moveTo("late", 2)
