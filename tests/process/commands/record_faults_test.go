@@ -13,6 +13,7 @@ import (
 
 	"github.com/gregorbroker/gregor/tests/rig"
 	"github.com/gregorbroker/gregor/tests/rig/faultproxy"
+	"github.com/gregorbroker/gregor/tools/admin/keyhash"
 )
 
 func startCompacted(t *testing.T) *proxied {
@@ -51,14 +52,15 @@ func TestATombstoneReachesAKeyBehindAnOpenTransaction(t *testing.T) {
 	p := startCompacted(t)
 	txn := p.direct(toNamedPartition, kgo.TransactionalID("w"), kgo.TransactionTimeout(10*time.Minute))
 	rig.Must(t, txn.BeginTransaction())
-	for partition := range int32(7) {
-		rig.Must(t, txn.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Partition: partition, Key: []byte("open"), Value: []byte("v")}).FirstErr())
+	for i := range 50 {
+		key := fmt.Append(nil, "open", i)
+		rig.Must(t, txn.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Partition: keyhash.CRC32.Partition(key, 7), Key: key, Value: []byte("v")}).FirstErr())
 	}
 	p.runWithInput(twelveKeys("old"), "produce t -k : --partitioner crc32").want(0, `12 records`, `^$`)
-	p.runWithInput(twelveKeys("NULL")+"open:NULL\n", "produce t -k : --null NULL").want(0, `^t: 19 records written\n$`, `^$`)
+	p.runWithInput(twelveKeys("NULL"), "produce t -k : --null NULL").want(0, `^t: 12 records written\n$`, `^$`)
 	rig.Must(t, txn.EndTransaction(t.Context(), kgo.TryCommit))
 	rig.Until(t, "the markers", func() bool { return p.run("consume t").stderr == "" })
-	p.run("consume t --latest").want(0, `^$`, `^$`)
+	p.run("consume t --latest").want(0, `^(v\n){50}$`, `^$`)
 }
 
 func TestATombstoneReachesAKeyThatIsNewerThanTheCommand(t *testing.T) {
@@ -74,10 +76,10 @@ func TestATombstoneReachesAKeyThatIsNewerThanTheCommand(t *testing.T) {
 	})
 }
 
-func TestATombstoneAfterValuesIsCountedIfItErasesNothing(t *testing.T) {
+func TestATombstoneReachesAValueOfTheSameInput(t *testing.T) {
 	t.Parallel()
 	p := startCompacted(t)
-	p.runWithInput("a:1\ntypo:NULL\na:NULL\n", "produce t -k : --null NULL").want(0, `^t: 3 records written; 1 tombstone erases nothing`, `^$`)
+	p.runWithInput("a:1\ntypo:NULL\na:NULL\n", "produce t -k : --null NULL").want(0, `^t: 3 records written\n$`, `^$`)
 	p.run("consume t --latest").want(0, `^$`, `^$`)
 }
 

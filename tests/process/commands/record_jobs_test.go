@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -135,24 +136,43 @@ func TestATombstoneReachesItsKey(t *testing.T) {
 	p.runWithInput(withValue("old"), "produce crc32 --partitioner crc32"+keyed).want(0, `12 records`, `^$`)
 	p.runWithInput(withValue("new"), "produce crc32"+keyed).want(0, `12 records`, `^$`)
 	p.run("consume crc32 --latest").want(0, `^(new\n){12}$`, `^$`)
-	own := p.run("consume crc32 --key key1 -n 1 --format %p").stdout
-	other := map[bool]string{true: "1", false: "0"}[own == "0"]
-	p.runWithInput("key1:NULL", "produce crc32 --partition "+other+keyed).want(1, `0 records`, `the key is in partition `+own)
-	p.runWithInput("key1:NULL", "produce crc32 --dry-run --partition "+own+keyed).want(0, `1 record would be written\n$`, `^$`)
-	p.runWithInput(`{"key":"key1","value":null,"partition":`+other+`}`, "produce crc32 --input json --keep-partitions").want(0, `erases nothing`, `^$`)
-	p.runWithInput(withValue("NULL")+"typo:NULL\n", "produce crc32"+keyed).want(0, `^crc32: 13 records written; 1 tombstone erases nothing`, `^$`)
+	p.runWithInput(withValue("NULL"), "produce crc32"+keyed).want(0, `^crc32: 12 records written\n$`, `^$`)
 	p.run("consume crc32 --latest").want(0, `^$`, `^$`)
 
 	for _, partitioner := range []string{"crc32", "murmur2"} {
 		p.runWithInput(withValue("old"), "produce mixed --partitioner "+partitioner+keyed).want(0, `12 records`, `^$`)
 	}
-	p.runWithInput("key1:new\nother:new\n", "produce mixed"+keyed).want(1, `1 record`, `line 2: the key is new.*--partitioner`)
-	p.runWithInput(withValue("NULL"), "produce mixed"+keyed).want(0, `^mixed: 2\d records written\n$`, `^$`)
-	p.run("consume mixed --latest").want(0, `^$`, `^$`)
+	p.runWithInput("key1:new\n", "produce mixed"+keyed).want(1, `0 records`, `stopped before line 1: no single partitioner.*--partitioner`)
+	p.runWithInput(withValue("NULL"), "produce mixed --partitioner crc32"+keyed).want(0, `12 records`, `^[^\n]*a tombstone may miss its key[^\n]*\n$`)
 
 	p.proxy.Inject(faultproxy.Fault{Key: kmsg.Fetch, Error: kerr.TopicAuthorizationFailed})
 	p.runWithInput("key1:NULL\n", "produce crc32"+keyed).want(1, `0 records`, `stopped before line 1.*needs READ.*--partitioner`)
-	p.runWithInput("key1:NULL\n", "produce crc32 --partitioner crc32"+keyed).want(0, `1 record`, `not checked whether the topic has the keys`)
+	p.runWithInput("key1:NULL\n", "produce crc32 --partitioner crc32"+keyed).want(0, `1 record`, `not checked whether crc32 has placed the keys`)
+}
+
+// The scripts have worked for months, until somebody has added partitions.
+func TestProduceRefusesKeysAfterAddedPartitionsAndItsAdviceWorks(t *testing.T) {
+	t.Parallel()
+	compact := map[string]string{"cleanup.policy": "compact"}
+	p := startProxied(t, rig.Options{Topics: []rig.Topic{{Name: "t", Partitions: 3, Configs: compact}}})
+	const keyed = "produce t -k : --null NULL"
+	p.runWithInput(twelveKeys("old"), keyed).want(0, `12 records`, `^$`)
+	_, err := kadm.NewClient(p.direct()).UpdatePartitions(t.Context(), 7, "t")
+	rig.Must(t, err)
+	rig.Until(t, "the new partitions", func() bool { return p.run("consume t --partition 6").stderr == "" })
+
+	p.runWithInput(twelveKeys("new"), keyed).want(1, `0 records`, `^[^\n]*line 1: [^\n]*added partitions[^\n]*--partitioner[^\n]*\n$`)
+	p.runWithInput(twelveKeys("new"), keyed+" --partitioner murmur2").want(0, `12 records`, `^$`)
+
+	p.runWithInput(twelveKeys("NULL"), keyed).want(1, `0 records`, `line 1: .*--partition to each.*gregor consume t --key KEY --format '%p\\n'`)
+	for key := range 12 {
+		for partition := range strings.FieldsSeq(p.run(fmt.Sprintf("consume t --key key%d --format", key), `%p\n`).stdout) {
+			p.runWithInput(fmt.Sprintf("key%d:NULL", key), keyed+" --partition "+partition).want(0, `1 record`, `^$`)
+		}
+	}
+	for partition := range 7 {
+		p.run(fmt.Sprint("consume t --latest --partition ", partition)).want(0, `^$`, `^$`)
+	}
 }
 
 // The proxy replaces the answers of requests that the broker has executed.

@@ -1,12 +1,8 @@
 package keyhash
 
 import (
-	"hash/maphash"
-	"maps"
 	"slices"
 	"testing"
-
-	"pgregory.net/rapid"
 )
 
 // kcat has chosen these of 7 partitions, with librdkafka's partitioners consistent_random, fnv1a_random and murmur2_random.
@@ -23,24 +19,4 @@ func TestKeysGoWhereLibrdkafkaPutsThem(t *testing.T) {
 			t.Errorf("the keys of %s fit %v", p, fitting)
 		}
 	}
-}
-
-func TestIndexHasThePartitionsWithAValue(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		x := &Index{seed: maphash.MakeSeed(), first: map[uint64]int32{}, more: map[uint64][]int32{}}
-		model := map[string]map[int32]bool{"a": {}, "b": {}}
-		for range 40 {
-			key, partition := rapid.SampledFrom([]string{"a", "b"}).Draw(t, "key"), rapid.Int32Range(0, 3).Draw(t, "partition")
-			hasValue := rapid.Bool().Draw(t, "value")
-			x.Set([]byte(key), partition, hasValue)
-			model[key][partition] = true
-			if !hasValue {
-				delete(model[key], partition)
-			}
-			got := x.Partitions(nil, []byte(key))
-			if slices.Sort(got); !slices.Equal(got, slices.Sorted(maps.Keys(model[key]))) {
-				t.Fatalf("%s is in %v, want %v", key, got, model[key])
-			}
-		}
-	})
 }

@@ -30,11 +30,14 @@ func (f Fitting) narrowed(key []byte, partition, partitions int32) Fitting {
 	return slices.DeleteFunc(f, func(p Partitioner) bool { return p.Partition(key, partitions) != partition })
 }
 
-// Sample reads the oldest and the newest records of some partitions. It needs READ on the topic.
+// Sample reads the oldest and the newest records of some partitions. It needs READ on the topic. With an error, nothing fits.
 func Sample(ctx context.Context, cl *kgo.Client, topic string) (Fitting, error) {
 	s, err := newScanner(ctx, cl, topic)
-	if err != nil || s.partitions == 1 {
-		return allFitting(), err
+	if err != nil {
+		return nil, err
+	}
+	if s.partitions == 1 {
+		return allFitting(), nil
 	}
 	all := s.topics.Partitions(topic)
 	led := slices.DeleteFunc(slices.Clone(all), func(tp ids.TopicPartition) bool {
@@ -62,11 +65,13 @@ func (s *scanner) sample(ctx context.Context, partitions []ids.TopicPartition) (
 			offsetRange{partition: l.partition, from: middle, to: l.to, maxRecords: sampledOffsets})
 	}
 	fitting := allFitting()
-	err = s.scan(ctx, ranges, sampleBytes, func(r *record.Record) error {
+	err = s.scan(ctx, ranges, func(r *record.Record) {
 		if r.Value != nil { // a tombstone may have missed its key
 			fitting = fitting.narrowed(r.Key, r.Partition, s.partitions)
 		}
-		return nil
 	})
-	return fitting, err
+	if err != nil {
+		return nil, err
+	}
+	return fitting, nil
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"math"
 	"sync"
 	"time"
 
@@ -18,8 +17,8 @@ import (
 )
 
 const (
-	sampleBytes, scanBytes = 16 << 10, 1 << 20
-	parallelFetches        = 16
+	fetchBytes      = 16 << 10
+	parallelFetches = 16
 	// scanWait is the time for which a partition may fail. It outlasts the election after a broker has frozen.
 	scanWait = 30 * time.Second
 	// fetchWait is for records that a broker must load first.
@@ -31,8 +30,7 @@ type offsetRange struct {
 	partition  int32
 	from, to   int64
 	maxRecords int
-	decided    int64 // the offset after the records that were read before any open transaction
-	isHeld     bool  // the rest follows the start of an open transaction
+	isHeld     bool // the rest follows the start of an open transaction
 }
 
 // scanner reads the records of one topic, except for those that are known to be aborted.
@@ -63,14 +61,14 @@ func (s *scanner) logsWithRecords(ctx context.Context, all []ids.TopicPartition)
 			return nil, fmt.Errorf("partition %d: %w", tp.Partition, r.Err)
 		}
 		if r.Start < r.End {
-			logs = append(logs, offsetRange{partition: tp.Partition, from: r.Start, to: r.End, maxRecords: math.MaxInt})
+			logs = append(logs, offsetRange{partition: tp.Partition, from: r.Start, to: r.End})
 		}
 	}
 	return logs, nil
 }
 
 // scan calls visit for one record at a time, in the order of each range. It moves the ranges past what it has read.
-func (s *scanner) scan(ctx context.Context, ranges []offsetRange, fetchBytes int32, visit func(*record.Record) error) error {
+func (s *scanner) scan(ctx context.Context, ranges []offsetRange, visit func(*record.Record)) error {
 	var visiting sync.Mutex
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(parallelFetches)
@@ -79,10 +77,10 @@ func (s *scanner) scan(ctx context.Context, ranges []offsetRange, fetchBytes int
 		group.Go(func() error {
 			var records record.Reader
 			for part.from < part.to && part.maxRecords > 0 {
-				fetched, err := s.fetch(ctx, part, fetchBytes)
+				fetched, err := s.fetch(ctx, part)
 				visiting.Lock()
 				for records.Reset(fetched); err == nil && part.maxRecords > 0 && records.Next(); part.maxRecords-- {
-					err = visit(&records.Record)
+					visit(&records.Record)
 				}
 				visiting.Unlock()
 				if err = cmp.Or(err, records.Err()); err != nil {
@@ -96,7 +94,7 @@ func (s *scanner) scan(ctx context.Context, ranges []offsetRange, fetchBytes int
 }
 
 // fetch moves the start of the range past the returned records.
-func (s *scanner) fetch(ctx context.Context, part *offsetRange, fetchBytes int32) (fetched record.Fetched, err error) {
+func (s *scanner) fetch(ctx context.Context, part *offsetRange) (fetched record.Fetched, err error) {
 	err = s.leaders.Do(ctx, part.partition, scanWait, func(leader *kgo.Broker, at logread.Position) (err error) {
 		at.Offset, at.MaxBytes = part.from, fetchBytes
 		committed := !part.isHeld
@@ -112,9 +110,6 @@ func (s *scanner) fetch(ctx context.Context, part *offsetRange, fetchBytes int32
 		}
 		fetched.To = min(fetched.To, part.to)
 		part.from = fetched.To
-		if committed {
-			part.decided = fetched.To
-		}
 		return nil
 	})
 	return fetched, err

@@ -48,10 +48,10 @@ It names each line that it cannot write, writes the others, and then exits with 
 A record may be as large as the topic allows, unless the client's properties have max.request.size.
 A line above 8 MiB is skipped as soon as it is too long for that.
 
-On a compacted topic, a key goes where the topic has its keys. The command reads a sample for that,
-or the whole topic if it has a tombstone to write or finds no partitioner that fits. A tombstone goes
-to each partition that has its key, and the result counts those that erase nothing. This needs READ
-and at most 20 million keys, or else --partitioner. Other topics use murmur2 by default.
+On a compacted topic, a key must go to the partition that has its earlier values. The command reads
+a sample of the topic, which needs READ, and uses the partitioner that fits. If none fits, as after
+added partitions, it stops and asks for --partitioner or --partition. Other topics use murmur2 by
+default.
 
 With --key-separator, --key-field, --schema or --input json it skips blank lines. Otherwise a
 blank line is an empty record.
@@ -168,10 +168,7 @@ func (f *flags) run(cmd *cobra.Command, topic string) error {
 	}
 	cli.WarnOfInternalTopics(cmd, topic)
 	p.placement = &placement{ctx: cmd.Context(), cl: cl, topic: topic, partitions: p.partitions, chosen: settings.partitioner}
-	p.placement.writesAreVisible = !settings.dryRun && f.acks != "0" && f.acks != "1"
-	p.placement.namesPartitions, p.placement.isReplay = f.keepPartitions || p.partition != anyPartition, f.keepPartitions
-	p.placement.isEmbedded = cli.IsEmbedded(cmd.Context())
-	p.placement.notice = func(format string, args ...any) { command.Warn(cmd, fmt.Sprintf(format, args...)) }
+	p.placement.warn = func(text string) { command.Warn(cmd, text) }
 	progress := withProgress(in)
 	input.Reader = progress
 	outcome := w.Run(cmd.Context(), cl, input)
@@ -182,7 +179,7 @@ func (f *flags) run(cmd *cobra.Command, topic string) error {
 	if settings.dryRun && cli.IsEmbedded(cmd.Context()) { // the console's preview has one line, and shows only the error
 		err = cmp.Or(outcome.FirstFailure, err)
 	}
-	return errors.Join(err, f.printResult(cmd, result{settings.dryRun, outcome.Written, topic, p.placement.unmatched}))
+	return errors.Join(err, f.printResult(cmd, result{settings.dryRun, outcome.Written, topic}))
 }
 
 // result is what the command prints. Its JSON names must not change, because scripts use them.
@@ -190,8 +187,6 @@ type result struct {
 	DryRun  bool   `json:"dryRun,omitempty"`
 	Records int    `json:"records"`
 	Topic   string `json:"topic"`
-	// Unmatched is the number of tombstones for keys that had no value.
-	Unmatched int `json:"unmatchedTombstones,omitempty"`
 }
 
 func (f *flags) printResult(cmd *cobra.Command, r result) error {
@@ -201,9 +196,6 @@ func (f *flags) printResult(cmd *cobra.Command, r result) error {
 	text := human.Result(r.DryRun, "written")
 	if f.acks == "0" && !r.DryRun {
 		text = "sent; with --acks 0 the brokers do not confirm delivery"
-	}
-	if r.Unmatched > 0 {
-		text += fmt.Sprintf("; %s nothing, because it finds no value with that key", human.Count(r.Unmatched, "tombstone erases", "tombstones erase"))
 	}
 	_, err := fmt.Fprintf(cmd.OutOrStdout(), "%s: %s %s\n", r.Topic, human.Count(r.Records, "record", "records"), text)
 	return err

@@ -31,12 +31,11 @@ type Input struct {
 	// LikeJava reads as Kafka's console producer does: each CR ends a line, a bad line ends the input, and no bytes are refused.
 	LikeJava bool
 
-	used     <-chan []line // empty groups, whose memory the writer has given back
-	memory   *slabs
-	progress chan struct{} // gets a value when memory.finished has grown
-	isJSON   bool
-	table    *rowParser   // replaces Parse for a CSV file
-	limit    func() Limit // of a line; it is called only for lines above freeLineBytes
+	used   <-chan []line // empty groups, whose memory the writer has given back
+	memory *slabs
+	isJSON bool
+	table  *rowParser   // replaces Parse for a CSV file
+	limit  func() Limit // of a line; it is called only for lines above freeLineBytes
 }
 
 // grouper collects the lines that are sent to the writer together.
@@ -45,21 +44,11 @@ type grouper struct {
 	used   <-chan []line
 	lines  []line
 	size   int
-	sent   int // number of the last line
-	// await returns when the writer has finished a line.
-	await func(number int) error
 }
 
 // add appends the records that parse appends, or else a bad line, and returns the error of parse.
 func (g *grouper) add(number int, parse func([]line) ([]line, error)) error {
 	lines, err := parse(g.lines)
-	for err == errAwaitsWrites {
-		g.send()
-		if err := g.await(g.sent); err != nil {
-			return placementError{err}
-		}
-		lines, err = parse(g.lines)
-	}
 	first := len(g.lines)
 	if err != nil && !errors.As(err, new(placementError)) {
 		lines = append(lines, line{err: err})
@@ -76,7 +65,6 @@ func (g *grouper) send() {
 	if len(g.lines) == 0 {
 		return
 	}
-	g.sent = g.lines[len(g.lines)-1].number
 	g.groups <- g.lines
 	for range min(g.size/groupBytes, readAhead) { // a long line takes the room of several groups, which bounds the memory
 		g.groups <- nil
@@ -110,7 +98,7 @@ func (i Input) read(ctx context.Context, groups chan<- []line) (next int, _ erro
 		}
 		command.Notice("%v", errUnmarkedUTF16)
 	}
-	g := &grouper{groups: groups, used: i.used, await: func(number int) error { return i.await(ctx, number) }}
+	g := &grouper{groups: groups, used: i.used}
 	if i.table != nil {
 		return i.readTable(in, g)
 	}
@@ -118,17 +106,6 @@ func (i Input) read(ctx context.Context, groups chan<- []line) (next int, _ erro
 		in = bufio.NewReaderSize(&lineFeedReader{in: in}, readBytes)
 	}
 	return i.readLines(in, g)
-}
-
-func (i Input) await(ctx context.Context, number int) error {
-	for i.memory.finished.Load() < int64(number) {
-		select {
-		case <-i.progress:
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		}
-	}
-	return nil
 }
 
 func (i Input) readLines(in *bufio.Reader, groups *grouper) (next int, _ error) {

@@ -169,8 +169,11 @@ func (p *parser) finish(lines []line, l line, in *jsonRecord) ([]line, error) {
 	} else {
 		l.headers = append(l.headers, p.common...)
 	}
-	if l.key != nil && p.placement != nil {
-		return p.placement.place(lines, l)
+	if l.key != nil && l.partition == anyPartition && p.placement != nil {
+		var err error
+		if l.partition, err = p.placement.partitionOf(l.key, l.value == nil); err != nil {
+			return lines, err
+		}
 	}
 	return append(lines, l), nil
 }

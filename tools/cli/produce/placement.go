@@ -1,7 +1,6 @@
 package produce
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,46 +13,26 @@ import (
 	"github.com/gregorbroker/gregor/tools/admin/keyhash"
 )
 
-// indexAge is the time after which placement reads what other clients have written since. The input may have no end.
-const indexAge = time.Second
-
-const (
-	// The index has at most so many millions of keys. The console's runs in the process of a node.
-	commandMillions, consoleMillions = 20, 1
-	// shortScan limits the time to read the topic if somebody waits at a page, or if the partition is known already.
-	shortScan = 10 * time.Second
-)
-
-// errAwaitsWrites means that a line must be parsed again when all earlier ones are written, so that the index has them.
-var errAwaitsWrites = errors.New("earlier lines are not written yet")
+// sampleAge is the time after which a tombstone causes another sample, if the last one had too few keys to show the
+// partitioner. The input may have no end, and other producers may have filled the topic since.
+const sampleAge = time.Second
 
 // placement chooses the partitions of keys on a topic that may be compacted, so that a record replaces the key's last one.
-// It reads a sample of the topic at the first key. It reads the whole topic at the first tombstone, or if no partitioner
-// fits the sample. A user without DESCRIBE_CONFIGS cannot tell whether the topic is compacted, and is refused only a tombstone.
+// It follows the partitioner that fits a sample of the topic, and refuses a key if none does. A user without
+// DESCRIBE_CONFIGS cannot tell whether the topic is compacted, and is refused only a tombstone.
 type placement struct {
 	ctx        context.Context // of the command; parsers have none
 	cl         *kgo.Client
 	topic      string
 	partitions int32
 	chosen     keyhash.Partitioner // with --partitioner, or else ""
-	notice     func(format string, args ...any)
-	// writesAreVisible says that a reader sees each line that the writer has finished.
-	writesAreVisible bool
-	isEmbedded       bool
-	// namesPartitions says that each line has its partition. A replay writes even a tombstone that misses its key.
-	namesPartitions, isReplay bool
+	warn       func(text string)
 
-	rules            *topicRules         // nil until the first key
-	partitioner      keyhash.Partitioner // "" if none fits
-	index            *keyhash.Index
-	indexedAt        time.Time
-	hasUnwritten     bool  // lines were placed since the last errAwaitsWrites
-	unreadable       error // why the topic's keys cannot be read
-	toldOfUnreadable bool
-	// hasUnindexed says that the index may lack values that this command has placed before it was read.
-	hasUnindexed bool
-	unmatched    int // tombstones whose key has no value
-	found        []int32
+	rules      *topicRules // nil until the first key
+	fitting    keyhash.Fitting
+	unreadable error     // why there is no sample
+	sampledAt  time.Time // zero before the first sample
+	hasWarned  bool
 }
 
 // placementError stops the input, because each later key would fail too.
@@ -61,158 +40,74 @@ type placementError struct{ error }
 
 func (e placementError) Unwrap() error { return e.error }
 
-// place appends a record with a key once for each partition that must get it.
-func (p *placement) place(lines []line, l line) ([]line, error) {
-	if p.namesPartitions && l.value != nil {
-		p.hasUnwritten, p.hasUnindexed = true, p.hasUnindexed || p.index == nil && !p.writesAreVisible
-		if p.index != nil {
-			p.index.Set(l.key, l.partition, true)
-		}
-		return append(lines, l), nil
-	}
+// partitionOf returns anyPartition if the topic is not compacted. The sender then uses the topic's latest number of partitions.
+func (p *placement) partitionOf(key []byte, isTombstone bool) (int32, error) {
 	if p.rules == nil {
-		p.begin()
+		p.rules = new(describeRules(p.ctx, p.cl, p.topic))
 	}
-	if p.rules.isKnown && !p.rules.compacted {
-		return append(lines, l), nil
-	}
-	if needsIndex := l.value == nil || p.partitioner == "" && p.rules.isKnown; needsIndex {
-		if err := p.updateIndex(); err != nil {
-			return lines, err
-		}
-	}
-	p.hasUnwritten = true
 	switch {
-	case p.namesPartitions:
-		return p.checkTombstone(lines, l)
-	case l.value == nil:
-		return p.placeTombstone(lines, l)
-	case p.partitioner == "" && p.rules.failure != nil: // the topic may be compacted
-		return lines, placementError{p.rules.failure}
-	case p.partitioner == "" && !p.rules.isKnown:
-		l.partition = keyhash.Murmur2.Partition(l.key, p.partitions)
-	case p.partitioner == "" && p.index == nil:
-		return lines, p.refusal()
-	case p.partitioner != "":
-		l.partition = p.partitioner.Partition(l.key, p.partitions)
-	}
-	if p.index == nil {
-		p.hasUnindexed = !p.writesAreVisible
-		return append(lines, l), nil
-	}
-	p.found = p.index.Partitions(p.found[:0], l.key)
-	if len(p.found) > 0 && p.chosen == "" && !slices.Contains(p.found, l.partition) {
-		l.partition = p.found[0]
-	}
-	if l.partition == anyPartition {
-		return lines, errors.New("the key is new, and the topic's keys follow no single partitioner; choose one with --partitioner: " + keyhash.Help)
-	}
-	p.index.Set(l.key, l.partition, true)
-	return append(lines, l), nil
-}
-
-func (p *placement) begin() {
-	p.rules = new(describeRules(p.ctx, p.cl, p.topic))
-	switch {
+	case p.rules.isKnown && !p.rules.compacted:
+		return anyPartition, nil
+	case p.partitions == 1:
+		return 0, nil
 	case p.chosen != "":
-		p.partitioner = p.chosen
-	case p.partitions == 1 || p.namesPartitions:
-		p.partitioner = keyhash.Murmur2
-	case p.rules.compacted || !p.rules.isKnown:
-		var fitting keyhash.Fitting
-		if fitting, p.unreadable = keyhash.Sample(p.ctx, p.cl, p.topic); p.unreadable == nil && len(fitting) > 0 {
-			p.partitioner = fitting[0]
+		if isTombstone {
+			p.warnUnlessChosenFits()
 		}
+		return p.chosen.Partition(key, p.partitions), nil
 	}
-}
-
-// updateIndex leaves no index if the topic cannot be read. Its only error is errAwaitsWrites.
-func (p *placement) updateIndex() error {
-	if p.unreadable != nil || time.Since(p.indexedAt) < indexAge {
-		return nil
-	}
-	if p.hasUnwritten {
-		p.hasUnwritten = false
-		return errAwaitsWrites
-	}
-	ctx, millions := p.ctx, commandMillions
-	if p.isEmbedded {
-		millions = consoleMillions
-	}
-	if p.isEmbedded || p.namesPartitions {
-		limited, cancel := context.WithTimeout(ctx, shortScan)
-		defer cancel()
-		ctx = limited
-	}
-	if p.index == nil {
-		p.index = keyhash.NewIndex(millions)
-	}
-	if p.unreadable = p.index.Update(ctx, p.cl, p.topic); p.unreadable != nil {
-		p.index = nil
-	}
-	if p.index == nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		p.unreadable = fmt.Errorf("the topic cannot be read within %v", shortScan)
-	}
-	p.indexedAt = time.Now()
-	return nil
-}
-
-func (p *placement) refusal() error {
-	cause := p.unreadable
-	if errors.Is(cause, kerr.TopicAuthorizationFailed) {
-		cause = errors.New("the user needs READ on it")
-	}
-	return placementError{fmt.Errorf("a key must go to the partition in which topic %s has it, and that is unknown: %v; "+
-		"name the --partitioner of the topic's producers: %s", p.topic, cause, keyhash.Help)}
-}
-
-func (p *placement) placeTombstone(lines []line, l line) ([]line, error) {
-	p.found = p.found[:0]
+	p.updateSample(isTombstone)
 	switch {
-	case p.index != nil:
-		p.found = p.index.Partitions(p.found, l.key)
-	case p.chosen == "" && p.partitions > 1:
-		return lines, p.refusal()
-	default:
-		p.noticeUnchecked()
+	case len(p.fitting) > 0:
+		return p.fitting[0].Partition(key, p.partitions), nil
+	case p.rules.failure != nil: // the topic may be compacted
+		return 0, placementError{p.rules.failure}
+	case !p.rules.isKnown && !isTombstone:
+		return keyhash.Murmur2.Partition(key, p.partitions), nil
 	}
-	if p.index != nil && len(p.found) == 0 && !p.hasUnindexed {
-		p.unmatched++
-	}
-	hashed := cmp.Or(p.partitioner, keyhash.Murmur2).Partition(l.key, p.partitions)
-	if len(p.found) == 0 || p.hasUnindexed && !slices.Contains(p.found, hashed) {
-		p.found = append(p.found, hashed)
-	}
-	for _, l.partition = range p.found {
-		lines = append(lines, l)
-		if p.index != nil {
-			p.index.Set(l.key, l.partition, false)
-		}
-	}
-	return lines, nil
+	return 0, placementError{p.refusal(isTombstone)}
 }
 
-func (p *placement) noticeUnchecked() {
-	if !p.toldOfUnreadable {
-		p.toldOfUnreadable = true
-		p.notice("not checked whether the topic has the keys of the tombstones: %v", p.unreadable)
+func (p *placement) updateSample(isTombstone bool) {
+	isOutdated := isTombstone && len(p.fitting) > 1 && time.Since(p.sampledAt) > sampleAge
+	if !p.sampledAt.IsZero() && !isOutdated {
+		return
+	}
+	p.fitting, p.unreadable = keyhash.Sample(p.ctx, p.cl, p.topic)
+	p.sampledAt = time.Now()
+	if errors.Is(p.unreadable, kerr.TopicAuthorizationFailed) {
+		p.unreadable = errors.New("the user needs READ on it")
 	}
 }
 
-// checkTombstone appends a tombstone whose line names the partition.
-func (p *placement) checkTombstone(lines []line, l line) ([]line, error) {
-	if p.index == nil {
-		p.noticeUnchecked()
-		return append(lines, l), nil
+func (p *placement) refusal(isTombstone bool) error {
+	const choose = "name the --partitioner of the topic's producers: " + keyhash.Help
+	if p.unreadable != nil {
+		return fmt.Errorf("a key must go to the partition in which topic %s has it, and that is unknown: %v; %s", p.topic, p.unreadable, choose)
 	}
-	p.found = p.index.Partitions(p.found[:0], l.key)
+	fix := choose
+	if isTombstone {
+		fix = p.erasureAdvice()
+	}
+	return fmt.Errorf("no single partitioner has placed the keys of topic %s, as after added partitions or with different clients; %s", p.topic, fix)
+}
+
+func (p *placement) warnUnlessChosenFits() {
+	if p.hasWarned {
+		return
+	}
+	p.updateSample(true)
 	switch {
-	case slices.Contains(p.found, l.partition) || p.hasUnindexed:
-	case len(p.found) > 0 && !p.isReplay:
-		return lines, fmt.Errorf("the key is in partition %d, so a tombstone in partition %d would erase nothing; leave out the partition", p.found[0], l.partition)
+	case p.unreadable != nil:
+		p.warn(fmt.Sprintf("not checked whether %s has placed the keys of topic %s: %v", p.chosen, p.topic, p.unreadable))
+	case !slices.Contains(p.fitting, p.chosen):
+		p.warn(fmt.Sprintf("%s has not placed all keys of topic %s, so a tombstone may miss its key; %s", p.chosen, p.topic, p.erasureAdvice()))
 	default:
-		p.unmatched++
+		return
 	}
-	p.index.Set(l.key, l.partition, false)
-	return append(lines, l), nil
+	p.hasWarned = true
+}
+
+func (p *placement) erasureAdvice() string {
+	return fmt.Sprintf(`write the tombstone with --partition to each partition that "gregor consume %s --key KEY --format '%%p\n'" prints`, p.topic)
 }

@@ -94,7 +94,7 @@ func (w *Writer) Run(ctx context.Context, cl *kgo.Client, input Input) Outcome {
 	}
 	input.limit = sync.OnceValue(func() Limit { return w.lineLimit(reading, input.isJSON) })
 	w.used = make(chan []line, 2*readAhead)
-	input.used, input.memory, input.progress = w.used, new(slabs), make(chan struct{}, 1)
+	input.used, input.memory = w.used, new(slabs)
 	var unread int
 	var readErr error
 	groups := make(chan []line, readAhead)
@@ -106,9 +106,6 @@ func (w *Writer) Run(ctx context.Context, cl *kgo.Client, input Input) Outcome {
 		if w.outcome.Stopped == nil {
 			w.outcome.Stopped = w.write(sending, w.gather(group, groups))
 			input.memory.finished.Store(int64(w.tried))
-			if len(input.progress) == 0 {
-				input.progress <- struct{}{}
-			}
 		} else if len(group) > 0 {
 			w.outcome.Next = w.tried + 1
 		}
@@ -119,8 +116,7 @@ func (w *Writer) Run(ctx context.Context, cl *kgo.Client, input Input) Outcome {
 	if readErr != nil {
 		w.outcome.Stopped, w.outcome.Next = cmp.Or(w.outcome.Stopped, readErr), cmp.Or(w.outcome.Next, unread)
 	}
-	w.outcome.Failed = slices.Compact(slices.Sorted(slices.Values(w.outcome.Failed))) // a tombstone may go to several partitions
-	w.outcome.Unanswered = slices.Compact(w.outcome.Unanswered)
+	slices.Sort(w.outcome.Failed)
 	return w.outcome
 }
 
