@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/protocol/batch"
-	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/logread"
 	"github.com/gregorbroker/gregor/tools/admin"
 	"github.com/gregorbroker/gregor/tools/transfer/archive"
@@ -91,18 +90,9 @@ func (w *Writer) Flush(ctx context.Context) error {
 	}
 	defer func() { w.Batches = w.Batches[:0] }()
 	return w.do(ctx, func(leader *kgo.Broker, at logread.Position) error {
-		req, p := kmsg.NewPtrProduceRequest(), kmsg.ProduceRequestTopicPartition{Partition: w.Partition, Records: []byte{}}
-		extensions.RestoredBatchesTag.Set(&p.UnknownTags, w.Batches)
-		if w.ClosedFor != "" {
-			extensions.MirrorTag.Set(&p.UnknownTags, w.ClosedFor)
-		}
-		req.Acks = -1
-		req.Topics = []kmsg.ProduceRequestTopic{{Topic: at.Topic, TopicID: at.TopicID, Partitions: []kmsg.ProduceRequestTopicPartition{p}}}
-		resp, err := req.RequestWith(ctx, leader)
-		if err != nil || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-			return cmp.Or(err, admin.ErrNoAnswer)
-		}
-		return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
+		write := &admin.Write{Topic: at.Topic, TopicID: at.TopicID, Partition: w.Partition, Batches: w.Batches, KeepsOffsets: true, ClosedFor: w.ClosedFor}
+		admin.Produce(ctx, leader.Request, []*admin.Write{write})
+		return admin.WithoutMessage(write.Err)
 	})
 }
 

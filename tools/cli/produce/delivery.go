@@ -5,12 +5,10 @@ import (
 	"errors"
 	"math"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/internal/sleep"
 	"github.com/gregorbroker/gregor/protocol/batch"
@@ -123,42 +121,36 @@ func (s *sender) settle(o *outgoing) bool {
 
 // attempt sends one request to each leader, and sets the error of each batch.
 func (s *sender) attempt(ctx context.Context, pending []*outgoing) {
-	byLeader := map[int32][]*outgoing{}
-	for _, o := range pending {
-		o.err = kerr.LeaderNotAvailable
-		if int(o.partition) >= len(s.metadata.Partitions) {
-			continue // the metadata is older than the partition
-		}
-		if leader := s.metadata.Partitions[o.partition].Leader; leader >= 0 {
-			byLeader[leader] = append(byLeader[leader], o)
+	writes, byLeader := make([]admin.Write, len(pending)), map[int32][]*admin.Write{}
+	for i, o := range pending {
+		writes[i] = admin.Write{Topic: s.topic, TopicID: s.metadata.TopicID, Partition: o.partition, Batches: o.batch}
+		if leader := s.leaderOf(o.partition); leader >= 0 {
+			byLeader[leader] = append(byLeader[leader], &writes[i])
 		}
 	}
-	var requests sync.WaitGroup
-	for leader, batches := range byLeader {
-		requests.Go(func() { s.request(ctx, leader, batches) })
+	admin.ProduceToLeaders(ctx, s.cl, byLeader)
+	for i, o := range pending {
+		switch o.err = admin.WithoutMessage(writes[i].Err); {
+		case s.leaderOf(o.partition) < 0:
+			o.err = kerr.LeaderNotAvailable
+		case s.acks == "0" && o.err == admin.ErrNoAnswer:
+			o.err = nil
+		case mayBeAppended(o.err):
+			o.isUncertain = true
+		}
 	}
-	requests.Wait()
 }
 
-func (s *sender) request(ctx context.Context, leader int32, batches []*outgoing) {
-	t := kmsg.ProduceRequestTopic{Topic: s.topic, TopicID: s.metadata.TopicID}
-	for _, o := range batches {
-		t.Partitions = append(t.Partitions, kmsg.ProduceRequestTopicPartition{Partition: o.partition, Records: o.batch})
+// leaderOf returns -1 if a partition has no leader, or is newer than the metadata.
+func (s *sender) leaderOf(partition int32) int32 {
+	if int(partition) >= len(s.metadata.Partitions) {
+		return -1
 	}
-	req := kmsg.NewPtrProduceRequest()
-	req.Topics = []kmsg.ProduceRequestTopic{t}
-	resp, err := req.RequestWith(ctx, s.cl.Broker(int(leader)))
-	results := map[int32]error{}
-	for i := 0; err == nil && i < len(resp.Topics); i++ {
-		for _, p := range resp.Topics[i].Partitions {
-			results[p.Partition] = kerr.ErrorForCode(p.ErrorCode)
-		}
-	}
-	for _, o := range batches {
-		if o.err = err; err == nil && s.acks != "0" {
-			o.err = admin.ResultOf(results, o.partition)
-		}
-		wasNotAppended := errors.Is(o.err, kerr.UnknownTopicID) || errors.Is(o.err, kerr.UnknownTopicOrPartition) || errors.Is(o.err, kerr.NotEnoughReplicas)
-		o.isUncertain = o.isUncertain || o.err != nil && logread.IsTemporary(o.err) && !wasNotAppended
-	}
+	return s.metadata.Partitions[partition].Leader
+}
+
+// mayBeAppended reports whether a broker may have stored a batch in spite of an error.
+func mayBeAppended(err error) bool {
+	isRefusal := errors.Is(err, kerr.UnknownTopicID) || errors.Is(err, kerr.UnknownTopicOrPartition) || errors.Is(err, kerr.NotEnoughReplicas)
+	return err != nil && logread.IsTemporary(err) && !isRefusal
 }

@@ -7,20 +7,14 @@ import (
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/gregorbroker/gregor/internal/sleep"
-	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/logread"
 	"github.com/gregorbroker/gregor/tools/admin"
 	"github.com/gregorbroker/gregor/tools/transfer"
 	"github.com/gregorbroker/gregor/tools/transfer/continuity"
 )
 
-const (
-	produceVersion   = 13             // names topics by id
-	writesPerRequest = perRequest / 2 // each write has two tags
-)
+const writesPerRequest = perRequest / 2 // each write has two tags
 
 // write describes the batches of one partition in a Produce request.
 type write struct {
@@ -140,10 +134,10 @@ func (s *copyStep) addWrite(ctx context.Context, w write) {
 
 func (s *copyStep) store(ctx context.Context) {
 	for writes := range slices.Chunk(s.writes, writesPerRequest) {
-		for i, err := range s.send(ctx, writes) {
+		for i, sent := range s.send(ctx, writes) {
 			w := &writes[i]
-			if err != nil {
-				s.fail(ctx, w.cursor, s.destination.explain(err))
+			if sent.Err != nil {
+				s.fail(ctx, w.cursor, s.destination.explain(sent.Err))
 				continue
 			}
 			w.cursor.advance(w, s.asked)
@@ -153,41 +147,14 @@ func (s *copyStep) store(ctx context.Context) {
 	}
 }
 
-// send returns an error for each write. The leader appends only at its log end, so nothing is skipped or written twice.
-func (l *lane) send(ctx context.Context, writes []write) []error {
-	req := kmsg.NewPtrProduceRequest()
-	req.Version, req.Acks, req.TimeoutMillis = produceVersion, -1, int32(transfer.RequestTimeout.Milliseconds()/2)
-	type place struct {
-		topic     [16]byte
-		partition int32
-	}
-	topics, indexes, errs := map[[16]byte]int{}, map[place]int{}, make([]error, len(writes))
+// send returns the result of each write. The leader appends only at its log end, so nothing is skipped or written twice.
+func (l *lane) send(ctx context.Context, writes []write) []*admin.Write {
+	sent := make([]*admin.Write, len(writes))
 	for i, w := range writes {
-		if _, has := topics[w.to.TopicID]; !has {
-			topics[w.to.TopicID] = len(req.Topics)
-			req.Topics = append(req.Topics, kmsg.ProduceRequestTopic{TopicID: w.to.TopicID})
-		}
-		p := kmsg.ProduceRequestTopicPartition{Partition: w.to.Partition, Records: []byte{}}
-		extensions.RestoredBatchesTag.Set(&p.UnknownTags, l.batches[w.begin:w.end])
-		extensions.MirrorTag.Set(&p.UnknownTags, w.closedFor)
-		t := &req.Topics[topics[w.to.TopicID]]
-		t.Partitions = append(t.Partitions, p)
-		indexes[place{w.to.TopicID, w.to.Partition}], errs[i] = i, admin.ErrNoAnswer
+		sent[i] = &admin.Write{TopicID: w.to.TopicID, Partition: w.to.Partition, Batches: l.batches[w.begin:w.end], KeepsOffsets: true, ClosedFor: w.closedFor}
 	}
-	resp, err := l.destination.Send(ctx, req)
-	if err != nil {
-		return slices.Repeat([]error{err}, len(writes))
-	}
-	answer := resp.(*kmsg.ProduceResponse)
-	for _, t := range answer.Topics {
-		for _, p := range t.Partitions {
-			if i, has := indexes[place{t.TopicID, p.Partition}]; has {
-				errs[i] = admin.NewError(p.ErrorCode, p.ErrorMessage)
-			}
-		}
-	}
-	pause := time.Duration(answer.ThrottleMillis) * time.Millisecond
+	pause := admin.Produce(ctx, l.destination.Send, sent)
 	l.noteThrottle(&l.destination, pause)
 	sleep.For(ctx, pause)
-	return errs
+	return sent
 }
