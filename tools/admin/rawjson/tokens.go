@@ -1,10 +1,11 @@
 // Package rawjson reads the tokens and escapes of JSON without building values. Numbers therefore stay exact, members
-// keep their order, and the depth of a document costs no memory.
+// keep their order, and the depth of a document costs no memory. The Decoder of jsontext is slower, and rejects a text
+// that is cut.
 package rawjson
 
 import (
 	"bytes"
-	"encoding/json"
+	"encoding/json/jsontext"
 )
 
 // Unquote returns the text of a JSON string.
@@ -12,9 +13,8 @@ func Unquote(token []byte) []byte {
 	if len(token) >= 2 && bytes.IndexByte(token, '\\') < 0 {
 		return token[1 : len(token)-1]
 	}
-	var text string
-	_ = json.Unmarshal(token, &text) // the caller validates the document
-	return []byte(text)
+	text, _ := jsontext.AppendUnquote(make([]byte, 0, len(token)), token) // the caller validates the document
+	return text
 }
 
 // NextValue returns the next value, or nil at the end of the enclosing object or array. It does not recurse, because

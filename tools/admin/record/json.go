@@ -109,7 +109,8 @@ func appendString(line, text []byte) []byte {
 	return quoted
 }
 
-// appendQuoted returns false if the text is not valid UTF-8.
+// appendQuoted returns false if the text is not valid UTF-8. jsontext.AppendQuote needs up to five times as long, and leaves
+// the control characters above ASCII.
 func appendQuoted(line, text []byte) (_ []byte, isValid bool) {
 	line = append(line, '"')
 	for {
