@@ -37,7 +37,7 @@ A partition without a committed offset counts from its start; "uncommitted" in J
 			Example: "  gregor group list -b broker:9092 -o json",
 			RunE:    func(cmd *cobra.Command, _ []string) error { return Show(cmd, &o, group.ListWithLag, printGroups) },
 		},
-		newGroupDescribeCommand(&o), newGroupResetCommand(&o), newGroupDeleteCommand(&o))
+		newGroupDescribeCommand(&o), newGroupResetCommand(&o), newGroupRemoveTopicCommand(&o), newGroupDeleteCommand(&o))
 	o.Register(cmd)
 	return cmd
 }

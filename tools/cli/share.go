@@ -55,8 +55,8 @@ that are only in tiered storage, and in partitions that Apache Kafka leads.
 				return Show(cmd, &o, forEachName(args, lag.DescribeQueue), printShareReports)
 			},
 		},
-		newShareCreateCommand(&o), newShareResetCommand(&o), newShareDeleteCommand(&o), newShareRedriveCommand(&o),
-		newShareJobsCommand(&o), newShareSkipCommand(&o), newShareRetryCommand(&o))
+		newShareCreateCommand(&o), newShareResetCommand(&o), newShareRemoveTopicCommand(&o), newShareDeleteCommand(&o),
+		newShareRedriveCommand(&o), newShareJobsCommand(&o), newShareSkipCommand(&o), newShareRetryCommand(&o))
 	cmd.Aliases = []string{"queue"}
 	o.Register(cmd)
 	return cmd

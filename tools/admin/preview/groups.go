@@ -37,24 +37,11 @@ func GroupDeletion(ctx context.Context, cl *kgo.Client, names []string, withTopi
 	return out, errors.Join(errs...)
 }
 
-// describeGroup takes the plan of a reset to the end, which skips what the group has not read.
+// describeGroup takes the plan of a reset to the end.
 func describeGroup(toEnd *group.Reset) consequence.List {
-	name := toEnd.Group
-	offsets := consequence.Consequence{Kind: consequence.Deletes, Subject: name, Of: "offsets", IsFinal: true}
-	unread := consequence.Consequence{Kind: consequence.Skips, Subject: name, Of: "records", Grows: true}
-	var progress uint64
-	for _, partition := range toEnd.Partitions {
-		offsets.Count++
-		progress += group.Fingerprint(partition.Topic, partition.Partition, partition.Previous)
-		if unread.Count == consequence.Unknown || partition.Err != nil {
-			unread.Count = consequence.Unknown
-		} else {
-			unread.Count += partition.Skipped
-		}
-	}
-	offsets.Basis = fmt.Sprint(progress)
+	offsets, unread := toEnd.AsDeletion()
 	offsets.Text = fmt.Sprintf("The group %s is deleted with all its committed offsets. This cannot be undone. It has %s in the topics that you may describe.",
-		name, offsets.Amount("offset", "offsets"))
+		toEnd.Group, offsets.Amount("offset", "offsets"))
 	if unread.Count == 0 {
 		return consequence.List{offsets}
 	}

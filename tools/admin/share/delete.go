@@ -73,19 +73,27 @@ func (g *Group) previewDeletion(ctx context.Context, cl *kgo.Client, settings []
 	if err := admin.CheckGroupRights(ctx, cl, g.name, needed...); err != nil {
 		return Deleted{}, err
 	}
-	c := consequence.Consequence{Kind: consequence.Skips, Subject: g.name, Of: "records", IsFinal: true, Grows: true}
 	backlogs, err := g.backlogs(ctx)
-	isKnown := err == nil
-	for _, b := range backlogs {
-		c.Count += max(b.records, 0)
-		isKnown = isKnown && (b.records >= 0 || b.ranges == nil)
-	}
-	if !isKnown {
+	c := g.givesUp(backlogs)
+	if err != nil {
 		c.Count = consequence.Unknown
 	}
 	c.Text = fmt.Sprintf("The queue %s is deleted with its progress and %s, and gives up %s. This cannot be undone. "+
 		"No topic is deleted.", g.name, human.Count(len(settings), "setting", "settings"), c.Amount("unfinished job", "unfinished jobs"))
 	return Deleted{Group: g.name, Result: human.Result(true, "deleted"), Consequences: consequence.List{c}}, nil
+}
+
+// givesUp returns the consequence of deleting the progress in some partitions, without its text.
+func (g *Group) givesUp(backlogs map[topicPartition]backlog) consequence.Consequence {
+	c := consequence.Consequence{Kind: consequence.Skips, Subject: g.name, Of: "records", IsFinal: true, Grows: true}
+	for _, b := range backlogs {
+		if b.records < 0 && b.ranges != nil {
+			c.Count = consequence.Unknown
+			break
+		}
+		c.Count += max(b.records, 0)
+	}
+	return c
 }
 
 // IsSetting reports whether a key of a group's configuration applies to share groups.
