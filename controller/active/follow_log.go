@@ -1,6 +1,7 @@
 package active
 
 import (
+	"cmp"
 	"fmt"
 
 	"go.uber.org/zap"
@@ -29,9 +30,14 @@ func (c *core) commit(batches []raftio.CommittedBatch, now int64) error {
 			c.commitAppended(b)
 			continue
 		}
+		dates := creationDates{batch: b.BaseOffset}
 		for i, raw := range b.Records {
-			var err error
-			if delta, err = c.replay(delta, raw, b.BaseOffset+ids.Offset(i)); err != nil {
+			rec, _, err := records.Parse(raw)
+			if err == nil {
+				dates.fill(rec)
+				delta, err = c.replay(delta, rec, b.BaseOffset+ids.Offset(i))
+			}
+			if err != nil {
 				return fmt.Errorf("metadata batch %d to %d of epoch %d: %w", b.BaseOffset, b.LastOffset, b.Epoch, err)
 			}
 		}
@@ -42,6 +48,24 @@ func (c *core) commit(batches []raftio.CommittedBatch, now int64) error {
 	}
 	c.maybeSnapshot(now)
 	return nil
+}
+
+// creationDates dates the topics and partitions of one batch, because Apache Kafka's controller does not.
+type creationDates struct {
+	batch   ids.Offset
+	created ids.TopicID // by the batch's last TopicRecord, whose partitions follow it
+}
+
+func (d *creationDates) fill(rec records.Record) {
+	switch r := rec.(type) {
+	case *records.TopicRecord:
+		d.created = r.TopicID
+		r.CreatedAt = cmp.Or(r.CreatedAt, d.batch)
+	case *records.PartitionRecord:
+		if r.TopicID != d.created {
+			r.AddedAt = cmp.Or(r.AddedAt, d.batch)
+		}
+	}
 }
 
 func (c *core) recordPosition(b *raftio.CommittedBatch) {
@@ -75,11 +99,7 @@ func (c *core) advance(delta *image.Delta, img *image.Image) {
 
 // replay applies one record of another leader: it adds the record to delta, or to a new delta if delta
 // is nil. It returns the delta for the next record.
-func (c *core) replay(delta *image.Delta, raw []byte, offset ids.Offset) (*image.Delta, error) {
-	rec, _, err := records.Parse(raw)
-	if err != nil {
-		return nil, err
-	}
+func (c *core) replay(delta *image.Delta, rec records.Record, offset ids.Offset) (*image.Delta, error) {
 	switch rec.(type) {
 	case *records.BeginTransactionRecord:
 		if c.tx != nil {

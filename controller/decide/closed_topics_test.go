@@ -56,13 +56,30 @@ func TestCopyHasNoCreationOffset(t *testing.T) {
 	e, id := threeBrokers(t, false)
 	restartAs(t, e, extensions.GregorPrefix, e.Image.Topics.ByID(id).Partitions[0].Replicas...)
 	next := e.NextOffset
+	tagged := topic("tagged", 1, 1)
+	extensions.CopyTag.Set(&tagged.UnknownTags)
 	d, err := CreateTopics(e, &kmsg.CreateTopicsRequest{Topics: []kmsg.CreateTopicsRequestTopic{
-		topic("new", 1, 1), with(topic("copy", 1, 1), mirrorSourceKey, "there")}})
+		topic("new", 1, 1), with(topic("copy", 1, 1), mirrorSourceKey, "there"), tagged}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	e.apply(t, d)
+	if at := e.Image.Topics.ByName("tagged").CreatedAt; at != ids.NoOffset {
+		t.Errorf("the target of a topic copy is created at %d", at)
+	}
 	if created, copied := e.Image.Topics.ByName("new").CreatedAt, e.Image.Topics.ByName("copy").CreatedAt; created != next || copied != ids.NoOffset {
 		t.Errorf("created at %d and %d, want %d and none", created, copied, next)
+	}
+
+	e.NextOffset = next + 100
+	grow := &kmsg.CreatePartitionsRequest{Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: "new", Count: 3}, {Topic: "copy", Count: 3}}}
+	extensions.MirrorTag.Set(&grow.Topics[1].UnknownTags, "there")
+	if d, err = CreatePartitions(e, grow); err != nil {
+		t.Fatal(err)
+	}
+	e.apply(t, d)
+	grown, copied := e.Image.Topics.ByName("new"), e.Image.Topics.ByName("copy")
+	if before, after, old := grown.PartitionsAt(next+99), grown.PartitionsAt(next+100), copied.PartitionsAt(0); before != 1 || after != 3 || old != 3 {
+		t.Errorf("%d partitions before the addition, %d after it, and %d old ones in the copy", before, after, old)
 	}
 }

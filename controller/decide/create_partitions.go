@@ -63,8 +63,12 @@ func (e *Env) addPartitions(d *Decision, rules *topicRules, t *kmsg.CreatePartit
 		return err
 	}
 	epoch := max(topic.FirstEpoch, e.Image.FirstLeaderEpoch(topic.Name))
+	addedAt := e.NextOffset
+	if e.Image.Configs.MirrorSource(topic.Name) != "" {
+		addedAt = ids.NoOffset
+	}
 	for i, p := range parts {
-		p.LeaderEpoch = epoch
+		p.LeaderEpoch, p.AddedAt = epoch, addedAt
 		d.add(p.Record(topic.ID, int32(have+i), e.mv(), e.elr()), e.mv().PartitionVersion())
 	}
 	return nil

@@ -141,7 +141,8 @@ func (e *Env) createTopic(d *Decision, rules *topicRules, t *kmsg.CreateTopicsRe
 		id, firstEpoch = ids.TopicID(e.newID()), e.Image.FirstLeaderEpoch(t.Topic)
 	}
 	createdAt := e.NextOffset
-	if !identity.ID.IsZero() || strings.TrimSpace(overrides[prop.GregorMirrorSource.Name()]) != "" {
+	isClosed := strings.TrimSpace(overrides[prop.GregorMirrorSource.Name()]) != ""
+	if isClosed || !identity.ID.IsZero() || extensions.CopyTag.In(&t.UnknownTags) {
 		createdAt = ids.NoOffset
 	}
 	d.add(&records.TopicRecord{Name: t.Topic, TopicID: id, CreatedAt: createdAt, FirstEpoch: firstEpoch}, 0)

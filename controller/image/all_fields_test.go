@@ -28,7 +28,7 @@ func fullRecords() []records.Versioned {
 		Leader: 2, LeaderRecoveryState: 1, LeaderEpoch: 5, PartitionEpoch: 6, Directories: []ids.DirectoryID{{1}, {2}, {3}},
 		EligibleLeaderReplicas: []ids.NodeID{3}, LastKnownELR: []ids.NodeID{1}}
 	second := *partition
-	second.PartitionID = 1
+	second.PartitionID, second.AddedAt = 1, 23
 	return []records.Versioned{
 		v(&records.FeatureLevelRecord{Name: MetadataVersionFeature, FeatureLevel: int16(LatestMetadataVersion)}, 0),
 		v(&records.FeatureLevelRecord{Name: ELRVersionFeature, FeatureLevel: 1}, 0),

@@ -69,6 +69,7 @@ func partitionOf(r *records.PartitionRecord, previous *Partition, m *allocator) 
 	p.ELR = nodes(r.EligibleLeaderReplicas, previous.ELR)
 	p.LastKnownELR = nodes(r.LastKnownELR, previous.LastKnownELR)
 	p.Leader, p.LeaderEpoch, p.PartitionEpoch = r.Leader, r.LeaderEpoch, r.PartitionEpoch
+	p.AddedAt = r.AddedAt
 	p.Recovering = r.LeaderRecoveryState == recovering
 	p.UncleanEpoch = max(r.LeaderEpoch-1, 0) // an epoch without a leader precedes each unclean recovery
 	if dirs := directoriesFor(r.Directories, len(r.Replicas)); slices.Equal(dirs, previous.Directories) {
@@ -150,7 +151,7 @@ func replace(to *[]ids.NodeID, from []ids.NodeID) {
 
 func (p *Partition) equal(q *Partition) bool {
 	return p.Leader == q.Leader && p.LeaderEpoch == q.LeaderEpoch && p.PartitionEpoch == q.PartitionEpoch &&
-		p.Recovering == q.Recovering && slices.Equal(p.Replicas, q.Replicas) && slices.Equal(p.ISR, q.ISR) &&
+		p.AddedAt == q.AddedAt && p.Recovering == q.Recovering && slices.Equal(p.Replicas, q.Replicas) && slices.Equal(p.ISR, q.ISR) &&
 		slices.Equal(p.Directories, q.Directories) && slices.Equal(p.Adding, q.Adding) && slices.Equal(p.Removing, q.Removing) &&
 		slices.Equal(p.ELR, q.ELR) && slices.Equal(p.LastKnownELR, q.LastKnownELR)
 }

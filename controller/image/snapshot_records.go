@@ -154,7 +154,7 @@ func (p *Partition) record(r *records.PartitionRecord, topic ids.TopicID, index 
 	*r = records.PartitionRecord{
 		PartitionID: index, TopicID: topic, Replicas: p.Replicas, ISR: p.ISR,
 		RemovingReplicas: p.Removing, AddingReplicas: p.Adding,
-		Leader: p.Leader, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch,
+		Leader: p.Leader, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch, AddedAt: p.AddedAt,
 	}
 	if p.Recovering {
 		r.LeaderRecoveryState = recovering

@@ -26,6 +26,9 @@ type Partition struct {
 	// ELR are replicas that have left the ISR but still have every committed record.
 	// LastKnownELR is the last leader before ISR and ELR became empty (KIP-966).
 	ELR, LastKnownELR []ids.NodeID
+	// AddedAt is the offset of the metadata log at which the partition was added to its topic. It is ids.NoOffset if a mirror or
+	// a restore has added it. It is 0 if the partition was created with the topic, or if a snapshot has left it out.
+	AddedAt ids.Offset
 	// Leader is NoNode if the partition has no leader.
 	Leader ids.NodeID
 	// LeaderEpoch increases when the leader changes and, before metadata version 3.6, when the
@@ -60,7 +63,7 @@ type Topic struct {
 	ID         ids.TopicID
 	Partitions []*Partition
 	// CreatedAt is the offset of the metadata log at the topic's creation. It is ids.NoOffset if the topic has records from
-	// before its creation: it is undeleted, restored or mirrored. It is 0 if the controller or a snapshot has left it out.
+	// before its creation: it is undeleted, restored, mirrored or copied. It is 0 if a snapshot has left it out.
 	CreatedAt ids.Offset
 	// FirstEpoch is above 0 if the topic was created with the name of a deleted one. Lower leader epochs belong to that topic.
 	FirstEpoch ids.LeaderEpoch
@@ -75,6 +78,16 @@ func (t *Topic) Partition(i int32) *Partition {
 		return nil
 	}
 	return t.Partitions[i]
+}
+
+// PartitionsAt returns the index of the first partition that was added after an offset of the metadata log, or the
+// number of partitions if there is none.
+func (t *Topic) PartitionsAt(version ids.Offset) int32 {
+	n := len(t.Partitions)
+	for n > 0 && t.Partitions[n-1].AddedAt > version {
+		n--
+	}
+	return int32(n)
 }
 
 // IsInternalTopic reports whether the topic stores the state of a coordinator.

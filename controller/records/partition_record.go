@@ -32,6 +32,8 @@ type PartitionRecord struct {
 	EligibleLeaderReplicas []ids.NodeID // versions 2, tag 1, default null
 	// The last leader before ISR and ELR became empty (KIP-966).
 	LastKnownELR []ids.NodeID // versions 2, tag 2, default null
+	// See image.Partition.AddedAt. Only gregor has this field.
+	AddedAt ids.Offset // tag 10000
 }
 
 // Default sets every field to its default value. Records of versions without a field have this value.
@@ -82,6 +84,12 @@ func (v *PartitionRecord) appendTags(dst []byte, version int16) []byte {
 			return wire.AppendInt32s(dst, v.LastKnownELR, true)
 		})
 	}
+	if v.AddedAt != 0 {
+		dst[count]++
+		dst = wire.AppendTag(dst, 10000, func(dst []byte) []byte {
+			return wire.AppendInt64(dst, int64(v.AddedAt))
+		})
+	}
 	return dst
 }
 
@@ -107,6 +115,8 @@ func (v *PartitionRecord) read(r *wire.Reader, version int16) {
 			v.EligibleLeaderReplicas = wire.ReadInt32s[ids.NodeID](r, true, true)
 		case tag == 2 && version >= 2:
 			v.LastKnownELR = wire.ReadInt32s[ids.NodeID](r, true, true)
+		case tag == 10000:
+			v.AddedAt = ids.Offset(r.Int64())
 		default:
 			return false
 		}

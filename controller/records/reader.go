@@ -28,7 +28,7 @@ func (s *Reader) Parse(b []byte) (rec Record, version int16, err error) {
 // read does the same as PartitionRecord.ReadFrom, but does not allocate memory.
 func (s *Reader) read(version int16, src []byte) error {
 	v, r := &s.partition, wire.NewReader(src)
-	v.LeaderRecoveryState, v.EligibleLeaderReplicas, v.LastKnownELR = 0, nil, nil
+	v.LeaderRecoveryState, v.EligibleLeaderReplicas, v.LastKnownELR, v.AddedAt = 0, nil, nil, 0
 	v.PartitionID = r.Int32()
 	v.TopicID = ids.TopicID(r.UUID())
 	v.Replicas = wire.ReadInt32sInto(&r, v.Replicas, true, false)
@@ -53,6 +53,8 @@ func (s *Reader) read(version int16, src []byte) error {
 			v.EligibleLeaderReplicas = wire.ReadInt32s[ids.NodeID](r, true, true)
 		case tag == 2 && version >= 2:
 			v.LastKnownELR = wire.ReadInt32s[ids.NodeID](r, true, true)
+		case tag == 10000:
+			v.AddedAt = ids.Offset(r.Int64())
 		default:
 			return false
 		}

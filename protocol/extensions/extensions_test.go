@@ -237,7 +237,7 @@ func TestPayloadsKeepTheirBytes(t *testing.T) {
 		}
 	}
 	if LetterTag != 1000003 || occupiedTag != 1000007 || OtherHistoryTag != 1000012 || AllConfigsTag != 1000091 ||
-		MustKeepTag != 1000064 || OutdatedDisksTag != 1000320 {
+		MustKeepTag != 1000064 || CopyTag != 1000340 || OutdatedDisksTag != 1000320 {
 		t.Error("a flag has changed its number")
 	}
 }

@@ -49,6 +49,9 @@ func (k ScramKeys) Split(size int) (stored, server, salt []byte, ok bool) {
 	return k[:size], k[size : 2*size], k[2*size:], true
 }
 
+// CopyTag of a topic in CreateTopics says that the topic will get copies of older records, which are not new to any group.
+const CopyTag Flag = 1_000_340
+
 // RestoreTag of a topic in CreateTopics lets it continue records in remote storage. Apache Kafka answers with another topic id.
 var RestoreTag = Tag[Identity]{1_000_050, encodeIdentity, decodeIdentity}
 

@@ -259,7 +259,9 @@ func (t *target) create(ctx context.Context) error {
 	if t.leaders != nil {
 		return nil
 	}
-	answer, err := topic.Create(ctx, t.Client, t.spec(t.replicas, t.provisional), topic.How{})
+	spec := t.spec(t.replicas, t.provisional)
+	extensions.CopyTag.Set(&spec.UnknownTags)
+	answer, err := topic.Create(ctx, t.Client, spec, topic.How{})
 	if err != nil {
 		return fmt.Errorf("create topic %s: %w\nNo record was copied. Repeat the command", t.Topic, err)
 	}
