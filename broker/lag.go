@@ -21,6 +21,13 @@ func (b *Broker) LogEnds(list []ids.TopicPartition) map[ids.TopicPartition]ids.O
 	return b.groups.HighWatermarks(ctx, list)
 }
 
+// LogStarts is like LogEnds, for the first offsets.
+func (b *Broker) LogStarts(list []ids.TopicPartition) map[ids.TopicPartition]ids.Offset {
+	ctx, cancel := context.WithTimeout(context.Background(), endsTimeout)
+	defer cancel()
+	return b.groups.LogStarts(ctx, list)
+}
+
 // ShareBacklogs returns what the lag of share groups is computed from, with one result for each backlog.
 func (b *Broker) ShareBacklogs(list []deliverystate.Backlog) []groupcoord.LogEnd {
 	return b.groups.LogEnds(list, endsTimeout)

@@ -24,9 +24,6 @@ type Config struct {
 	OffsetsCommitTimeout   int32 // offsets.commit.timeout.ms
 	BackgroundThreads      int32 // group.coordinator.background.threads: see backgroundTasks
 
-	// KeepsOverdueOffsets is true unless offsets.retention.minutes is set (overdue_offsets.go).
-	KeepsOverdueOffsets bool
-
 	ConsumerMaxSize            int32    // group.consumer.max.size
 	ConsumerAssignors          []string // group.consumer.assignors, by their short names
 	ConsumerSessionTimeout     int32    // group.consumer.session.timeout.ms

@@ -26,7 +26,7 @@ func (s *Service) ConsumerGroupHeartbeat(c Caller, req *kmsg.ConsumerGroupHeartb
 	if req.MemberID == "" {
 		b.NewID = newMemberID(s.uuid())
 	}
-	b.start(b, s, c, req.Group, req.MemberEpoch, len(req.SubscribedTopicNames))
+	b.start(b, s, c, req.Group, req.MemberEpoch)
 }
 
 // newMemberID encodes a UUID like Kafka's member ids: 22 characters of base64.

@@ -10,7 +10,6 @@ import (
 	"testing/synctest"
 
 	"github.com/gregorbroker/gregor/groupcoord/assignor"
-	"github.com/gregorbroker/gregor/groupcoord/baseline"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/tests/rig/testseed"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -47,7 +46,7 @@ type deployment struct {
 	failsOften    bool // the coordinator may stop or crash after any step
 	neverFences   bool // no failover forgets a generation of the classic group
 	epoch         ids.LeaderEpoch
-	addedAt       map[int32]int64 // ms, for the partitions that were added to t while an instance subscribed to it
+	added         []int32 // the partitions that were added to t while an instance subscribed to it
 }
 
 // No instance ever gets a fatal error, and no partition ever has two readers. In a stable group every subscribed
@@ -214,7 +213,7 @@ func newDeployment(t *testing.T, seed uint64) *deployment {
 		c.ConsumerRegexRefresh = 1 << 40 // it would write records in a stable group
 		c.OffsetsRetentionCheck = 5000
 	}
-	d := &deployment{testCoordinator: newTestCoordinator(configure), t: t, rnd: rand.New(rand.NewPCG(seed, 0)), addedAt: map[int32]int64{}}
+	d := &deployment{testCoordinator: newTestCoordinator(configure), t: t, rnd: rand.New(rand.NewPCG(seed, 0))}
 	t.Cleanup(func() {
 		d.close()
 		if t.Failed() {
@@ -230,6 +229,7 @@ func newDeployment(t *testing.T, seed uint64) *deployment {
 }
 
 func (d *deployment) deployAtRandom() {
+	ask(d.svc.OffsetCommit, commitOf("g", "u", 8, 0)) // a group without offsets gets the start of an added partition only once
 	d.assignorLists = oneOf(d, "mix", assignorMixes...)
 	d.static = oneOf(d, "static", false, true)
 	d.failsOften = oneOf(d, "fails often", false, true)
@@ -241,6 +241,10 @@ func (d *deployment) deployAtRandom() {
 			d.proceed()
 			d.change()
 		}
+		d.settle()
+	}
+	if len(d.createdAt) > 0 { // a load matches the regular expressions again if the image has changed
+		d.failOver()
 		d.settle()
 	}
 	d.log.Fail = func(int32) error {
@@ -307,10 +311,9 @@ func (d *deployment) change() {
 	case "partition":
 		d.settle()
 		if slices.ContainsFunc(d.instances, func(a *appInstance) bool { return slices.Contains(a.subscribed(), "t") }) {
-			d.addedAt[d.topics["t"].n] = d.clock.Now()
+			d.added = append(d.added, d.topics["t"].n)
 		}
-		d.topics["t"] = catalogEntry{d.topics["t"].id, d.topics["t"].n + 1}
-		d.svc.TopicsChanged([]string{"t"}, false)
+		d.addPartition("t")
 		synctest.Wait()
 		d.settle()
 	}
@@ -464,9 +467,9 @@ func (d *deployment) settle() {
 
 // checkAddedPartitions fails if a reader of an added partition would start at its end.
 func (d *deployment) checkAddedPartitions() {
-	for p, at := range d.addedAt {
+	for _, p := range d.added {
 		g := ask(d.svc.OffsetFetch, fetchOf("g", 8, "t", p)).Groups[0]
-		if d.clock.Now() < at+baseline.GraceMs && (g.ErrorCode != 0 || g.Topics[0].Partitions[0].Offset < 0) {
+		if g.ErrorCode != 0 || g.Topics[0].Partitions[0].Offset < 0 {
 			d.t.Fatalf("the added partition %d has no offset: %+v", p, g)
 		}
 	}

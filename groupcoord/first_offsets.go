@@ -2,12 +2,13 @@ package groupcoord
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/groupcoord/modern"
+	"github.com/gregorbroker/gregor/groupcoord/runtime"
+	"github.com/gregorbroker/gregor/groupcoord/starts"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -15,31 +16,67 @@ import (
 // know. By default, a broker that lags longer is fenced. The limit is needed because the topic may instead be deleted.
 const metadataLagMs = 10_000
 
-// firstOffsets are the new partitions in the answer to an OffsetFetch. Both slices have the same order.
-type firstOffsets struct {
-	partitions []ids.TopicPartition
-	answers    []*kmsg.OffsetFetchResponseGroupTopicPartition
-	isAwaited  bool // the request names the partitions, as a consumer does that is about to read them
+// beforeFetch returns the records that must be stored before an OffsetFetch that names partitions is answered.
+func (n *newPartitions) beforeFetch(req *kmsg.OffsetFetchRequestGroup) (out []runtime.Record) {
+	_, g := n.sh.find(req.Group)
+	if g == nil || req.Topics == nil {
+		return nil
+	}
+	if n.stale[req.Group] {
+		out, _ = n.update(req.Group)
+	}
+	image := n.sh.image()
+	v := n.view(req.Group, g, image)
+	for _, asked := range req.Topics {
+		t, exists := image.Topic(asked.Topic)
+		if asked.Topic == "" { // since version 10, a request has only the id
+			t, exists = image.TopicByID(asked.TopicID)
+		}
+		if exists {
+			out = append(out, v.Fetch(t, asked.Partitions)...)
+		}
+	}
+	return out
+}
+
+// startAtZero gives the offset 0 to the new partitions in an answer.
+func startAtZero(answer *kmsg.OffsetFetchResponseGroup, v *starts.View, image modern.Image) {
+	for _, asked := range answer.Topics {
+		t, exists := image.Topic(asked.Topic)
+		if !exists {
+			continue
+		}
+		list := v.NewIn(t)
+		for i := range asked.Partitions {
+			p := &asked.Partitions[i]
+			if _, isNew := slices.BinarySearch(list, p.Partition); isNew && p.ErrorCode == 0 {
+				p.Offset, p.LeaderEpoch = 0, int32(ids.NoEpoch)
+			}
+		}
+	}
 }
 
 // addTo adds the new partitions to an answer with all offsets of a group, so that a copy of the group starts where the group
 // would. A group that runs without commits gets none: it may want only the tail, and a copied offset would stay.
-func (n *newPartitions) addTo(answer *kmsg.OffsetFetchResponseGroup, image modern.Image, stable bool) {
-	if _, g := n.sh.find(answer.Group); g == nil || len(answer.Topics) == 0 && !g.IsEmpty() {
+func (n *newPartitions) addTo(answer *kmsg.OffsetFetchResponseGroup, v *starts.View, image modern.Image, stable bool) {
+	if len(answer.Topics) == 0 && v.Members != nil {
 		return
 	}
 	req := kmsg.OffsetFetchRequestGroup{Group: answer.Group}
 	for _, name := range n.Topics(answer.Group) {
-		t, _ := image.Topic(name)
-		if list := n.NewIn(answer.Group, t, committedOffsets{n.sh.offsets, answer.Group}); len(list) > 0 {
-			req.Topics = append(req.Topics, kmsg.OffsetFetchRequestGroupTopic{Topic: name, TopicID: t.ID, Partitions: list})
+		if t, exists := image.Topic(name); exists {
+			if list := v.NewIn(t); len(list) > 0 {
+				req.Topics = append(req.Topics, kmsg.OffsetFetchRequestGroupTopic{Topic: name, TopicID: t.ID, Partitions: list})
+			}
 		}
 	}
 	if len(req.Topics) == 0 {
 		return
 	}
-	for _, added := range n.sh.offsets.Fetch(&req, true, stable).Topics {
-		answer.Topics = mergeTopic(answer.Topics, added)
+	added := n.sh.offsets.Fetch(&req, true, stable)
+	startAtZero(&added, v, image)
+	for _, t := range added.Topics {
+		answer.Topics = mergeTopic(answer.Topics, t)
 	}
 }
 
@@ -58,46 +95,27 @@ func mergeTopic(topics []kmsg.OffsetFetchResponseGroupTopic, added kmsg.OffsetFe
 	return topics
 }
 
-// findIn returns the partitions of an answer that have no offset and are new to the group.
-func (n *newPartitions) findIn(answer *kmsg.OffsetFetchResponseGroup, image modern.Image) (out firstOffsets) {
-	if !n.Has(answer.Group) {
-		return out
-	}
-	for _, asked := range answer.Topics {
-		t, _ := image.Topic(asked.Topic)
-		for i := range asked.Partitions {
-			p := &asked.Partitions[i]
-			if p.Offset < 0 && p.ErrorCode == 0 && n.IsNew(answer.Group, t, p.Partition) && !n.sh.offsets.HasCommitted(answer.Group, t.Name, t.ID, p.Partition) {
-				out.partitions = append(out.partitions, ids.TopicPartition{Topic: t.Name, Partition: p.Partition})
-				out.answers = append(out.answers, p)
+// skipDeleted raises the offsets in an answer to the starts of their logs, and then calls done. A lower offset would be out of
+// range, and the consumer would jump to the end. The leader epoch becomes unknown, because no record was read there.
+func (s *Service) skipDeleted(answer *kmsg.OffsetFetchResponseGroup, done func()) {
+	var partitions []ids.TopicPartition
+	var answers []*kmsg.OffsetFetchResponseGroupTopicPartition
+	for _, t := range answer.Topics {
+		for i := range t.Partitions {
+			if p := &t.Partitions[i]; p.Offset >= 0 {
+				partitions = append(partitions, ids.TopicPartition{Topic: t.Topic, Partition: p.Partition})
+				answers = append(answers, p)
 			}
 		}
 	}
-	return out
-}
-
-// fillFirstOffsets sets the offsets to the present starts of the logs, and then calls done. Offset 0 would be out of range after
-// retention, and the consumer would then jump to the end. The leader epochs remain unknown, because no record was read.
-func (s *Service) fillFirstOffsets(groups []firstOffsets, done func()) {
-	partitions, isAwaited := map[ids.TopicPartition]bool{}, false
-	for _, f := range groups {
-		for _, tp := range f.partitions {
-			partitions[tp] = true
-			isAwaited = isAwaited || f.isAwaited
-		}
-	}
-	if len(partitions) == 0 {
+	if len(partitions) == 0 || s.logStarts == nil {
 		done()
 		return
 	}
-	ask := s.logStarts
-	if isAwaited {
-		ask = s.awaitLogStarts
-	}
-	ask(slices.Collect(maps.Keys(partitions)), func(starts map[ids.TopicPartition]ids.Offset) {
-		for _, f := range groups {
-			for i, p := range f.answers {
-				p.Offset = int64(starts[f.partitions[i]]) // 0 if the leader has not answered
+	s.logStarts(partitions, func(found map[ids.TopicPartition]ids.Offset) {
+		for i, p := range answers {
+			if start := int64(found[partitions[i]]); p.Offset < start {
+				p.Offset, p.LeaderEpoch = start, int32(ids.NoEpoch)
 			}
 		}
 		done()
@@ -108,17 +126,16 @@ func (s *Service) fillFirstOffsets(groups []firstOffsets, done func()) {
 // lacks. The group's leader may have newer metadata than this broker. The coordinator assigns the partitions of other groups.
 func (n *newPartitions) awaitsMetadata(req *kmsg.OffsetFetchRequestGroup, image modern.Image, now int64) bool {
 	g := n.sh.classic.Get(req.Group)
-	if g == nil || g.IsEmpty() {
+	if g == nil || !g.ChangedSince(now-metadataLagMs) {
 		return false
 	}
-	unknown := map[ids.TopicPartition]bool{}
+	assignedIn := g.Assignments()
 	for _, asked := range req.Topics {
 		t, _ := image.Topic(asked.Topic)
-		for _, p := range asked.Partitions {
-			if p >= t.Partitions {
-				unknown[ids.TopicPartition{Topic: asked.Topic, Partition: p}] = true
-			}
+		t.Name = asked.Topic
+		if slices.ContainsFunc(asked.Partitions, func(p int32) bool { return p >= t.Partitions && assignedIn(t, p) != 0 }) {
+			return true
 		}
 	}
-	return len(unknown) > 0 && g.AssignedSince(unknown, now-metadataLagMs)
+	return false
 }

@@ -1,9 +1,12 @@
 package groupcoord
 
 import (
+	"iter"
+
 	"github.com/gregorbroker/gregor/groupcoord/classic"
 	"github.com/gregorbroker/gregor/groupcoord/offsets"
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
+	"github.com/gregorbroker/gregor/groupcoord/starts"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -16,6 +19,8 @@ type group interface {
 	Subscribed(topic string) bool
 	// SubscribedTopics returns the topics that the members are known to subscribe to, in order.
 	SubscribedTopics() []string
+	// Subscribers yields the members. It is nil if they do not subscribe to topics.
+	Subscribers() iter.Seq[starts.Member]
 	CheckCommit(offsets.Committer) *kerr.Error
 	CheckFetch(memberID string, epoch int32) *kerr.Error
 	CheckOffsetDelete() *kerr.Error

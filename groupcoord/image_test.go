@@ -1,6 +1,7 @@
 package groupcoord
 
 import (
+	"fmt"
 	"maps"
 	"testing/synctest"
 
@@ -22,6 +23,8 @@ func (c catalog) TopicByID(id ids.TopicID) (modern.Topic, bool) {
 	}
 	return c.Topic(name)
 }
+
+func (c catalog) PartitionsAt(name string, _ ids.Offset) int32 { return c[name].n }
 
 func (c catalog) Racks(string, int32) []string { return nil }
 func (c catalog) Version() int64               { return int64(len(c)) }
@@ -63,7 +66,7 @@ func (c catalog) image() modern.Image { return c }
 // datedView is a view that knows when some topics were created.
 type datedView struct {
 	view
-	createdAt map[string]ids.Offset // never changed
+	createdAt map[string]ids.Offset // by topic name, or by the addedKey of a partition; never changed
 }
 
 func (v datedView) Topic(name string) (modern.Topic, bool) {
@@ -75,6 +78,16 @@ func (v datedView) Topic(name string) (modern.Topic, bool) {
 func (v datedView) TopicByID(id ids.TopicID) (modern.Topic, bool) {
 	name, _ := v.NameOf(id)
 	return v.Topic(name)
+}
+
+func addedKey(id ids.TopicID, partition int32) string { return fmt.Sprint(id, "/", partition) }
+
+func (v datedView) PartitionsAt(name string, version ids.Offset) int32 {
+	t := v.catalog[name]
+	for t.n > 0 && v.createdAt[addedKey(t.id, t.n-1)] > version {
+		t.n--
+	}
+	return t.n
 }
 
 func (v datedView) Version() int64 {
@@ -89,10 +102,8 @@ func (v datedView) Version() int64 {
 func (h *testCoordinator) createTopic(name string, partitions int32) {
 	at := ids.Offset(h.image().Version() + 1)
 	old, replaces := h.topics[name]
-	created := map[string]ids.Offset{}
-	maps.Copy(created, h.createdAt)
-	created[name] = at
-	h.topics[name], h.createdAt = catalogEntry{ids.TopicID{0: 9, 14: byte(at >> 8), 15: byte(at)}, partitions}, created
+	h.date(name, at)
+	h.topics[name] = catalogEntry{ids.TopicID{0: 9, 14: byte(at >> 8), 15: byte(at)}, partitions}
 	if replaces {
 		h.svc.TopicsDeleted([]DeletedTopic{{Name: name, ID: old.id}})
 	}
@@ -100,7 +111,15 @@ func (h *testCoordinator) createTopic(name string, partitions int32) {
 	synctest.Wait()
 }
 
+func (h *testCoordinator) date(key string, at ids.Offset) {
+	dates := map[string]ids.Offset{}
+	maps.Copy(dates, h.createdAt)
+	dates[key] = at
+	h.createdAt = dates
+}
+
 func (h *testCoordinator) addPartition(name string) {
+	h.date(addedKey(h.topics[name].id, h.topics[name].n), ids.Offset(h.image().Version()+1))
 	h.topics[name] = catalogEntry{h.topics[name].id, h.topics[name].n + 1}
 	h.svc.TopicsChanged([]string{name}, false)
 	synctest.Wait()

@@ -37,7 +37,7 @@ func (s *Service) JoinGroup(c Caller, req *kmsg.JoinGroupRequest, reply func(*km
 		}
 		j := classic.JoinRequest{Req: req, ClientID: c.ClientID, Host: c.Host, Connection: c.Connection, MetadataOffset: ids.Offset(sh.image().Version())}
 		if req.MemberID == "" {
-			if err := sh.admitMember(c.Admit, req.Group, classic.MetadataBytes(req.Protocols), classic.TopicCount(req)); err != nil {
+			if err := sh.admitMember(c.Admit, req.Group, classic.MetadataBytes(req.Protocols)); err != nil {
 				return runtime.Outcome{Done: func(int64, error) { answer(joinFailed("", code(err))) }}
 			}
 			j.Suffix = s.uuid()

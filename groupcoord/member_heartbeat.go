@@ -19,23 +19,22 @@ type heartbeatOfKind interface {
 
 // memberHeartbeat handles a heartbeatOfKind on its group's shard.
 type memberHeartbeat struct {
-	of     heartbeatOfKind
-	group  string
-	epoch  int32 // as in the request
-	topics int   // that the request names
-	admit  fair.Admission
+	of    heartbeatOfKind
+	group string
+	epoch int32 // as in the request
+	admit fair.Admission
 }
 
 // start queues the heartbeat on its group's shard.
-func (b *memberHeartbeat) start(of heartbeatOfKind, s *Service, c Caller, group string, epoch int32, topics int) {
-	*b = memberHeartbeat{of: of, group: group, epoch: epoch, topics: topics, admit: c.Admit}
+func (b *memberHeartbeat) start(of heartbeatOfKind, s *Service, c Caller, group string, epoch int32) {
+	*b = memberHeartbeat{of: of, group: group, epoch: epoch, admit: c.Admit}
 	s.do(group, b.handle, b.fail)
 }
 
 // handle decides the heartbeat, and replies when its records are committed.
 func (b *memberHeartbeat) handle(sh *shard, now int64) runtime.Outcome {
 	if b.epoch == modern.EpochJoin {
-		if err := sh.admitMember(b.admit, b.group, 0, b.topics); err != nil {
+		if err := sh.admitMember(b.admit, b.group, 0); err != nil {
 			return runtime.Outcome{Done: func(int64, error) { b.of.refuse(tableIsFull(err)) }}
 		}
 	}

@@ -3,7 +3,6 @@ package groupcoord
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/groupcoord/baseline"
 	"github.com/gregorbroker/gregor/internal/fair"
 )
 
@@ -40,14 +39,9 @@ func (s *shard) setModernMembers(n int) {
 	}
 }
 
-// admitMember returns an error if the client may not add a member with that many bytes of metadata, or its new group
-// with the baselines of that many topics.
-func (s *shard) admitMember(admit fair.Admission, group string, metadata, topics int) error {
-	bytes := s.bytesIfNew(group)
-	if bytes > 0 {
-		bytes += int64(topics) * baseline.TopicBytes
-	}
-	if err := admit.Check(s.s.tables.Groups, bytes); err != nil {
+// admitMember returns an error if the client may not add a member with that many bytes of metadata, or its new group.
+func (s *shard) admitMember(admit fair.Admission, group string, metadata int) error {
+	if err := admit.Check(s.s.tables.Groups, s.bytesIfNew(group)); err != nil {
 		return err
 	}
 	return admit.Check(s.s.tables.Members, int64(memberBytes+metadata))

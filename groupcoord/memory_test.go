@@ -245,23 +245,3 @@ func (a application) compareWithHeap(t *testing.T, join func(tenant) func()) {
 	}
 	goruntime.KeepAlive(store)
 }
-
-func TestNewGroupIsAdmittedWithItsBaselines(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := newSubscriber(t, classicNames)
-		defer s.h.close()
-		s.h.svc.tables = fair.NewTables()
-		var asked int64
-		refuse := Caller{Admit: func(_ *fair.Table, bytes int64) error {
-			asked = bytes
-			return fair.ErrFull
-		}}
-		names := application{topics: 2000}.topicNames()
-		subscription := kmsg.ConsumerMemberMetadata{Topics: names}
-		s.h.svc.JoinGroup(refuse, &kmsg.JoinGroupRequest{Group: "g", SessionTimeoutMillis: 10_000, ProtocolType: "consumer",
-			Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: subscription.AppendTo(nil)}}}, func(*kmsg.JoinGroupResponse) {})
-		if synctest.Wait(); asked < 100*int64(len(names)) {
-			t.Fatalf("the group was admitted with %d bytes", asked)
-		}
-	})
-}

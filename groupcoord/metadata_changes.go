@@ -42,9 +42,7 @@ func (s *Service) SettleKeptOffsets(topics []ids.TopicID) {
 func (s *Service) TopicsChanged(names []string, created bool) {
 	for _, p := range s.rt.Partitions() {
 		s.rt.Do(p, "", func(sh *shard, now int64) runtime.Outcome {
-			if created {
-				sh.newPartitions.TopicsSeen(sh.context(now))
-			}
+			sh.newPartitions.topicsChanged(names, created)
 			for _, k := range sh.modernKinds {
 				k.TopicsChanged(names, created, sh.context(now))
 			}

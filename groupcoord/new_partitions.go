@@ -6,34 +6,29 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/groupcoord/baseline"
 	"github.com/gregorbroker/gregor/groupcoord/modern"
 	"github.com/gregorbroker/gregor/groupcoord/offsets"
 	"github.com/gregorbroker/gregor/groupcoord/records"
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
 	"github.com/gregorbroker/gregor/groupcoord/sharemembers"
+	"github.com/gregorbroker/gregor/groupcoord/starts"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
-const (
-	// baselineReviewMs is the interval at which the baselines of all groups are updated.
-	baselineReviewMs = 600_000
-	// baselineRetryMs is the delay after baselines could not be appended.
-	baselineRetryMs = 1000
-	// baselineStep is about the number of groups and topics that are updated between two rounds of requests.
-	baselineStep = 2000
-)
+// updateStep is about the number of groups and topics that are updated between two rounds of requests.
+const updateStep = 2000
 
-// newPartitions keeps the baselines of a shard's groups up to date. Package baseline has the rule.
+// newPartitions stores the new partitions of a shard's groups when groups or topics change. Package starts has the rule.
 type newPartitions struct {
-	baseline.Table
+	starts.Table
 	sh *shard
 
-	stale      map[string]bool // the groups whose subscriptions may have changed since their last update
-	queue      []string        // the stale groups, in order
-	queueAt    int64           // ms; the queue waits until then after a failed append
-	reviewLeft []string        // groups that the current review has not updated yet
-	reviewAt   int64           // ms, when the next review begins
+	stale   map[string]bool // the groups that need an update
+	queue   []string        // the stale groups, in order
+	retryAt int64           // ms; nothing is written before then after a failed append
+
+	// checking becomes Table.Checked when no group is stale. storedCheck is the version in the log, or 0.
+	checking, storedCheck ids.Offset
 }
 
 // replayed is called after each record that this coordinator has written. A change of a subscription comes with one of these.
@@ -52,6 +47,10 @@ func (n *newPartitions) replayed(key, value records.Record) {
 		}
 	case *records.StreamsGroupMetadataKey:
 		n.markStale(k.GroupID)
+	case *records.ShareGroupMemberMetadataKey:
+		if value != nil {
+			n.sh.share.MemberWritten(k.GroupID, k.MemberID, ids.Offset(n.sh.image().Version()))
+		}
 	case *records.ShareGroupMetadataKey:
 		n.markStale(k.GroupID)
 	case *records.ShareGroupStatePartitionMetadataKey:
@@ -59,149 +58,200 @@ func (n *newPartitions) replayed(key, value records.Record) {
 	}
 }
 
-func (n *newPartitions) markStale(group string) {
-	if n.stale[group] {
-		return
+func (n *newPartitions) replayCheck(v *records.GrowthCheckedValue) {
+	if v != nil {
+		n.Checked, n.storedCheck = v.MetadataOffset, v.MetadataOffset
 	}
+}
+
+func (n *newPartitions) markStale(groups ...string) {
 	if n.stale == nil {
 		n.stale = map[string]bool{}
 	}
-	n.stale[group] = true
-	n.queue = append(n.queue, group)
-}
-
-// loaded finds the groups whose baselines the last coordinator has not stored.
-func (n *newPartitions) loaded(now int64) {
-	n.reviewAt = now + baselineReviewMs
-	ctx := n.sh.context(now)
-	n.TopicsSeen(ctx)
-	for _, g := range n.sh.share.Queues() {
-		if len(n.Missing(n.groupOf(g.ID), ctx)) > 0 {
-			n.markStale(g.ID)
+	for _, id := range groups {
+		if !n.stale[id] {
+			n.stale[id] = true
+			n.queue = append(n.queue, id)
 		}
 	}
+}
+
+// loaded finds the groups that the last coordinator may not have updated.
+func (n *newPartitions) loaded() {
+	image := n.sh.image()
+	n.checking = n.Checked
+	if version := ids.Offset(image.Version()); n.storedCheck == 0 || n.storedCheck > version {
+		n.Checked, n.checking = version, version
+	} else {
+		n.checkGrowth(image.Names, image)
+	}
+	n.markStale(n.Groups()...)
 	for _, id := range n.sh.groupIDs() {
-		if _, g := n.sh.find(id); g.IsEmpty() {
-			continue
-		}
-		if !n.Has(id) || len(n.Missing(n.groupOf(id), ctx)) > 0 {
+		if kind, g := n.sh.find(id); !g.IsEmpty() || kind == n.sh.share {
 			n.markStale(id)
 		}
 	}
 }
 
+// topicsChanged finds the groups to which these topics may have brought new partitions.
+func (n *newPartitions) topicsChanged(names []string, created bool) {
+	image := n.sh.image()
+	n.checkGrowth(slices.Values(names), image)
+	if !created {
+		return
+	}
+	mayBeRenamed := slices.ContainsFunc(names, func(name string) bool {
+		t, _ := image.Topic(name)
+		return t.CreatedAt == ids.NoOffset
+	})
+	for _, id := range n.Groups() {
+		if _, g := n.sh.find(id); mayBeRenamed && n.Has(id) || g != nil && slices.ContainsFunc(names, g.Subscribed) {
+			n.markStale(id)
+		}
+	}
+}
+
+// checkGrowth finds the groups that may have added partitions, if one of these topics has grown. It then visits all topics
+// with offsets, because the image may contain changes that were not reported yet.
+func (n *newPartitions) checkGrowth(names iter.Seq[string], image modern.Image) {
+	hasGrown := func(name string) bool {
+		t, exists := image.Topic(name)
+		return exists && image.PartitionsAt(name, n.Checked) < t.Partitions
+	}
+	for name := range names {
+		if hasGrown(name) {
+			n.checking = ids.Offset(image.Version())
+			n.markStale(n.Groups()...)
+			n.markStale(n.sh.offsets.GroupsIn(hasGrown)...)
+			return
+		}
+	}
+}
+
+// hasReaders reports whether an added partition could be new to any group. Otherwise the shard need not store its checks.
+func (n *newPartitions) hasReaders() bool { return !n.IsEmpty() || !n.sh.offsets.Empty() }
+
 func (n *newPartitions) deadline() (int64, bool) {
-	var d deadline
-	d.add(n.queueAt, len(n.queue) > 0)
-	d.add(0, len(n.reviewLeft) > 0)
-	d.add(n.reviewAt, !n.IsEmpty())
-	return d.at, d.set
+	return n.retryAt, len(n.queue) > 0 || n.checking != n.Checked || n.checking != n.storedCheck && n.hasReaders()
 }
 
-func (n *newPartitions) shift(ms int64) {
-	n.Shift(ms)
-	n.queueAt += ms
-	n.reviewAt += ms
-}
-
-// expire updates some stale groups, or continues the review.
-func (n *newPartitions) expire(now int64) runtime.Outcome {
-	list, reviews := &n.queue, len(n.queue) == 0 || now < n.queueAt
-	if reviews {
-		list = &n.reviewLeft
-		if len(n.reviewLeft) == 0 {
-			n.reviewLeft, n.reviewAt = n.Groups(), now+baselineReviewMs
-		}
-	}
+// expire updates some stale groups. If there is none, it records that the added partitions are checked.
+func (n *newPartitions) expire() runtime.Outcome {
 	var out []runtime.Record
-	var written []string
-	ctx := n.sh.context(now)
-	for work := 0; work < baselineStep && len(*list) > 0; work++ {
-		id := (*list)[0]
-		*list = (*list)[1:]
-		if !reviews {
-			delete(n.stale, id)
-		}
-		g, before := n.groupOf(id), len(out)
-		out = append(out, n.Update(g, ctx)...)
-		if reviews {
-			out = append(out, n.UpdateOldestMember(g, ctx.Image)...)
-		}
-		if reviews && g.IsQueue {
-			n.sh.share.Get(id).Wake(now) // nothing reports that a closed topic was opened
-		}
-		if len(out) > before {
-			written = append(written, id)
-		}
-		work += len(g.Topics) + len(out) - before
+	var updated []string
+	switch {
+	case len(n.queue) > 0:
+	case n.hasReaders():
+		out = append(out, modern.Put(&records.GrowthCheckedKey{}, &records.GrowthCheckedValue{MetadataOffset: n.checking}))
+	default:
+		n.Checked = n.checking
 	}
-	if len(*list) == 0 {
-		*list = nil
+	for work := 0; work+len(out) < updateStep && len(n.queue) > 0; work++ {
+		id := n.queue[0]
+		n.queue = n.queue[1:]
+		delete(n.stale, id)
+		changes, topics := n.update(id)
+		out, updated = append(out, changes...), append(updated, id)
+		work += topics
 	}
 	if len(out) == 0 {
 		return runtime.Outcome{}
 	}
 	return runtime.Outcome{Records: out, Split: true, Done: func(now int64, err error) {
 		if err != nil {
-			n.retry(written, now)
+			n.retryAt = now + modern.RetryAfter
+			n.markStale(updated...)
 		}
 	}}
 }
 
-// missing returns the records of the baselines that a group has yet to store.
-func (n *newPartitions) missing(group string, now int64) []runtime.Record {
-	if !n.stale[group] {
-		return nil
-	}
-	return n.Missing(n.groupOf(group), n.sh.context(now))
-}
-
-// retry must be called if the records of an update have failed.
-func (n *newPartitions) retry(groups []string, now int64) {
-	n.queueAt = now + baselineRetryMs
-	for _, id := range groups {
-		n.markStale(id)
-	}
-}
-
-// patternGroup is a group whose members may subscribe with patterns.
-type patternGroup interface {
-	Subscribers() iter.Seq[baseline.Member]
-}
-
-func (n *newPartitions) groupOf(id string) baseline.Group {
-	out := baseline.Group{ID: id, Offsets: committedOffsets{n.sh.offsets, id}}
+// update returns the records that a group lacks, and the number of its topics.
+func (n *newPartitions) update(id string) (_ []runtime.Record, topics int) {
 	_, g := n.sh.find(id)
 	if g == nil {
+		return n.DeleteGroup(id), 0
+	}
+	v := n.view(id, g, n.sh.image())
+	names := n.topicsOf(id, g)
+	return append(v.UpdateOldest(false), v.Update(names)...), len(names)
+}
+
+// topicsOf returns the topics that a group subscribes to, or in which it has offsets.
+func (n *newPartitions) topicsOf(id string, g group) []string {
+	if share := n.sh.share.Get(id); share != nil {
+		return slices.Concat(g.SubscribedTopics(), share.StartedTopics(n.sh.image()))
+	}
+	return slices.Concat(g.SubscribedTopics(), n.sh.offsets.TopicsOf(id))
+}
+
+// review is a group's part of the sweep. It returns the records for changes that nothing reports: members have left, and
+// topics have not been read for the retention time.
+func (n *newPartitions) review(id string, g group, now int64) []runtime.Record {
+	v := n.view(id, g, n.sh.image())
+	out := v.UpdateOldest(true)
+	if !n.Has(id) {
 		return out
 	}
-	out.Exists, out.Topics = true, g.SubscribedTopics()
-	if share := n.sh.share.Get(id); share != nil {
-		out.Offsets, out.IsQueue = shareStartOffsets{share}, share.IsQueue()
-		if out.IsQueue {
-			out.Started = share.StartedTopics(n.sh.image())
+	n.markStale(id) // commits have made records unnecessary
+	if g.Retention().Permanent || g.IsEmpty() && n.sh.offsets.Has(id) {
+		return out
+	}
+	for _, topic := range n.Topics(id) {
+		if since, isUnread := n.sh.sweep.unreadSince(id, g, topic); isUnread && now-since >= n.sh.cfg.OffsetsRetention {
+			out = append(out, v.Forget(topic, func(int32) bool { return true })...)
 		}
 	}
-	if p, ok := g.(patternGroup); ok && !g.IsEmpty() {
-		out.Members = p.Subscribers()
-	}
 	return out
+}
+
+// view returns the view of an existing group.
+func (n *newPartitions) view(id string, g group, image modern.Image) *starts.View {
+	out := starts.Group{ID: id, Offsets: committedOffsets{n.sh.offsets, id}, Subscribed: g.Subscribed}
+	if share := n.sh.share.Get(id); share != nil {
+		out.Offsets, out.IsQueue = shareStartOffsets{share}, share.IsQueue()
+	}
+	if !g.IsEmpty() {
+		out.Members = g.Subscribers()
+	}
+	out.AssignedIn = func(modern.Topic, int32) int32 { return 0 } // streams and share groups always store offsets
+	if c, ok := g.(consumers); ok {
+		out.AssignedIn = c.Assignments()
+	}
+	return n.View(out, image)
+}
+
+// consumers is a group whose members need not commit offsets.
+type consumers interface {
+	// Assignments returns starts.Group.AssignedIn.
+	Assignments() func(modern.Topic, int32) int32
+}
+
+// newToShareGroup implements sharemembers.Config.NewIn.
+func (n *newPartitions) newToShareGroup(id string, t modern.Topic, image modern.Image) []int32 {
+	_, g := n.sh.find(id)
+	if g == nil || n.sh.s.policy(id).StartsLikeKafka {
+		return nil
+	}
+	return n.view(id, g, image).NewIn(t)
 }
 
 // offsetsDeleted returns the records for an OffsetDelete that the group has accepted.
 func (n *newPartitions) offsetsDeleted(req *kmsg.OffsetDeleteRequest, g group) (out []runtime.Record) {
 	var names []string
-	partitions := map[string][]int32{} // a request may name a topic twice
+	isDeleted := map[string]map[int32]bool{} // a request may name a topic twice
 	for _, t := range req.Topics {
-		names = append(names, t.Topic)
+		if isDeleted[t.Topic] == nil {
+			names, isDeleted[t.Topic] = append(names, t.Topic), map[int32]bool{}
+		}
 		for _, p := range t.Partitions {
-			partitions[t.Topic] = append(partitions[t.Topic], p.Partition)
+			isDeleted[t.Topic][p.Partition] = true
 		}
 	}
-	image := n.sh.image()
-	for _, name := range slices.DeleteFunc(distinct(names), g.Subscribed) {
-		t, _ := image.Topic(name)
-		out = append(out, n.OffsetsDeleted(req.Group, t, partitions[name], committedOffsets{n.sh.offsets, req.Group})...)
+	v := n.view(req.Group, g, n.sh.image())
+	for _, name := range names {
+		if !g.Subscribed(name) {
+			out = append(out, v.Forget(name, func(p int32) bool { return isDeleted[name][p] })...)
+		}
 	}
 	return out
 }
@@ -215,19 +265,19 @@ func (n *newPartitions) statesDeleted(group string, topics []ids.TopicID) (out [
 	return out
 }
 
-// committedOffsets implements baseline.Offsets for a group that commits offsets.
+// committedOffsets implements starts.Offsets for a group that commits offsets.
 type committedOffsets struct {
 	store *offsets.Store
 	group string
 }
 
 func (o committedOffsets) Any() bool                   { return o.store.Has(o.group) }
-func (o committedOffsets) InTopic(t modern.Topic) bool { return o.store.HasIn(o.group, t.Name) }
+func (o committedOffsets) InTopic(t modern.Topic) bool { return o.store.HasIn(o.group, t.Name, t.ID) }
 func (o committedOffsets) InPartition(t modern.Topic, partition int32) bool {
 	return o.store.HasCommitted(o.group, t.Name, t.ID, partition)
 }
 
-// shareStartOffsets implements baseline.Offsets for a share group, which stores a start offset for each partition that it reads.
+// shareStartOffsets implements starts.Offsets for a share group, which stores a start offset for each partition that it reads.
 type shareStartOffsets struct{ group *sharemembers.Group }
 
 func (o shareStartOffsets) Any() bool                   { return true }

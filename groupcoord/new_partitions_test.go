@@ -12,8 +12,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"pgregory.net/rapid"
 
-	"github.com/gregorbroker/gregor/groupcoord/baseline"
 	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
+	"github.com/gregorbroker/gregor/groupcoord/modern"
+	"github.com/gregorbroker/gregor/groupcoord/records"
+	"github.com/gregorbroker/gregor/groupcoord/runtime"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -47,9 +49,9 @@ type subscriber struct {
 
 func newSubscriber(t interface{ Fatalf(string, ...any) }, style string) *subscriber {
 	h := newTestCoordinator(func(c *Config) {
-		const week = 7 * 24 * 3600_000 // no session ends while a test waits
-		c.InitialRebalanceDelay, c.GroupMaxSessionTimeout = 0, week
-		c.ConsumerSessionTimeout, c.ShareSessionTimeout = week, week
+		const month = 20 * dayMs // no session ends while a test waits
+		c.InitialRebalanceDelay, c.GroupMaxSessionTimeout = 0, month
+		c.ConsumerSessionTimeout, c.ShareSessionTimeout = month, month
 	})
 	h.lead(1)
 	return &subscriber{t: t, h: h, style: style, leader: 1}
@@ -187,10 +189,13 @@ func (s *subscriber) want(topic string, want ...int64) {
 	}
 }
 
-// idle lets some reviews of the baselines pass.
+// sweepMs is the default of offsets.retention.check.interval.ms.
+const sweepMs = 600_000
+
+// idle lets some sweeps pass.
 func (s *subscriber) idle(ms int64) {
-	for ; ms > 0; ms -= baselineReviewMs {
-		s.h.wait(baselineReviewMs)
+	for ; ms > 0; ms -= sweepMs {
+		s.h.wait(sweepMs)
 	}
 }
 
@@ -216,6 +221,7 @@ func TestGroupSkipsNoRecordOfANewPartition(t *testing.T) {
 			s := newSubscriber(rt, rapid.SampledFrom(subscriberStyles).Draw(rt, "style"))
 			defer s.h.close()
 			s.h.starts = map[ids.TopicPartition]ids.Offset{}
+			s.commit("u", 0, 1) // a group without offsets gets each start only once
 			s.join()
 			const isNew, isOld = -2, -1
 			model := map[string][]int64{"t": {isOld, isOld, isOld, isOld}}
@@ -243,7 +249,11 @@ func TestGroupSkipsNoRecordOfANewPartition(t *testing.T) {
 					s.stop()
 					name := anyTopic()
 					s.h.addPartition(name)
-					model[name] = append(model[name], isNew)
+					if slices.Max(model[name]) >= 0 || slices.Contains(model[name], isNew) {
+						model[name] = append(model[name], isNew)
+					} else {
+						model[name] = append(model[name], isOld)
+					}
 				case 4:
 					name := anyTopic()
 					p := rapid.IntRange(0, len(model[name])-1).Draw(rt, "partition")
@@ -282,33 +292,190 @@ func TestNewSubscriptionToAnExistingTopicHasNoOffsets(t *testing.T) {
 	})
 }
 
-// A gateway that tails topics on demand must not read their old records.
+// Java's subscribe(Pattern) sends names with both protocols.
 func TestRunningMemberNamesAYoungerTopic(t *testing.T) {
 	withSubscriber(t, consumerStyles, func(_ *testing.T, s *subscriber) {
-		s.h.createTopic("old", 1)
-		s.h.wait(baseline.DiscoveryMs / 2)
-		s.h.createTopic("recent", 1)
-		s.h.wait(baseline.DiscoveryMs * 3 / 4)
-		s.h.createTopic("other", 1)
-		s.extra = []string{"old", "recent"}
+		s.h.createTopic("young", 1)
+		s.failOver(func() {})
+		s.extra = []string{"young"}
 		s.join()
-		s.want("old", -1)
-		s.want("recent", 0) // Java's subscribe(Pattern) sends names with both protocols
+		s.want("young", 0)
 	})
 }
 
-func TestAgeOfATopicRestartsWithTheCoordinator(t *testing.T) {
-	withSubscriber(t, []string{classicPattern}, func(_ *testing.T, s *subscriber) {
-		s.h.createTopic("t1", 1)
-		s.h.createTopic("old", 1)
-		s.idle(2 * baseline.DiscoveryMs)
+// After a load, all members count as old as the oldest one.
+func TestTopicOfAYoungMemberIsNotNewAfterALoad(t *testing.T) {
+	withSubscriber(t, []string{consumerNames}, func(t *testing.T, s *subscriber) {
+		s.h.createTopic("young", 1)
+		second := &subscriber{t: t, h: s.h, style: s.style, starts: 100, extra: []string{"young"}}
+		second.join()
 		s.failOver(func() {})
-		s.join()
+		s.want("young", -1)
+	})
+}
+
+// own makes the subscriber the owner of a topic's first partition. In a classic group, that takes a rebalance.
+func (s *subscriber) own(topic string) {
+	s.assignment = (&kmsg.ConsumerMemberAssignment{Topics: []kmsg.ConsumerMemberAssignmentTopic{{Topic: topic, Partitions: []int32{0}}}}).AppendTo(nil)
+	s.join()
+}
+
+func TestGroupWithoutOffsetsGetsAStartOnce(t *testing.T) {
+	withSubscriber(t, consumerStyles, func(_ *testing.T, s *subscriber) {
+		s.h.createTopic("t1", 1)
+		s.own("t1")
 		s.want("t1", 0)
-		s.idle(2 * baseline.DiscoveryMs)
-		s.extra = []string{"old"}
+		s.failOver(func() {})
+		s.want("t1", 0) // a client may ask again
+		s.stop()
+		s.own("t1")
+		s.want("t1", -1)
+	})
+}
+
+func TestSecondSubscriptionGetsNoSecondStart(t *testing.T) {
+	withSubscriber(t, []string{classicNames}, func(_ *testing.T, s *subscriber) {
+		s.h.createTopic("young", 1)
+		for _, want := range []int64{0, -1} {
+			s.extra = []string{"young"}
+			s.own("young")
+			s.want("young", want)
+			s.extra, s.assignment = nil, nil
+			s.join()
+			s.idle(8 * dayMs)
+		}
+	})
+}
+
+func TestMonitorUsesUpNoStartBeforeTheAssignment(t *testing.T) {
+	withSubscriber(t, []string{classicNames}, func(_ *testing.T, s *subscriber) {
+		s.h.createTopic("t1", 1)
+		s.want("t1", 0)
 		s.join()
-		s.want("old", -1)
+		s.own("t1")
+		s.want("t1", 0)
+		s.join()
+		s.want("t1", -1)
+	})
+}
+
+// librdkafka commits nothing in a partition without records.
+func TestFirstCommitKeepsTheOtherStarts(t *testing.T) {
+	withSubscriber(t, []string{classicNames}, func(_ *testing.T, s *subscriber) {
+		s.h.createTopic("t1", 2)
+		s.own("t1")
+		s.want("t1", 0, 0)
+		req := commitOf("g", "t1", 8, 5)
+		req.MemberID, req.Generation, req.Topics[0].Partitions[0].Partition = s.id, s.epoch, 1
+		s.must("commit", ask(s.h.svc.OffsetCommit, req).Topics[0].Partitions[0].ErrorCode)
+		s.stop()
+		s.idle(sweepMs)
+		s.own("t1")
+		s.want("t1", 0, 5)
+	})
+}
+
+func TestTopicThatIsCreatedAgainIsNotNewToAStoppedGroup(t *testing.T) {
+	withSubscriber(t, subscriberStyles, func(_ *testing.T, s *subscriber) {
+		s.h.addPartition("t")
+		s.commit("t", 0, 7)
+		s.h.createTopic("t", 2)
+		s.h.addPartition("t")
+		s.join()
+		s.want("t", -1, -1, -1)
+	})
+}
+
+func TestPartitionThatWasAddedBeforeTheFirstCommitIsNotNew(t *testing.T) {
+	withSubscriber(t, []string{classicNames}, func(_ *testing.T, s *subscriber) {
+		s.commit("t", 0, 7)
+		s.failOver(func() { s.h.addPartition("u") })
+		s.commit("u", 0, 7)
+		s.failOver(func() {})
+		s.want("u", 7, -1)
+	})
+}
+
+func TestRenamedTopicKeepsItsNewPartitions(t *testing.T) {
+	withSubscriber(t, []string{classicNames, consumerNames}, func(_ *testing.T, s *subscriber) {
+		s.h.createTopic("t1", 1)
+		s.commit("t", 0, 7)
+		topic := s.h.topics["t1"]
+		delete(s.h.topics, "t1")
+		s.idle(sweepMs)
+		s.h.topics["t2"] = topic
+		s.h.date("t2", ids.NoOffset)
+		s.h.svc.TopicsChanged([]string{"t2"}, true)
+		s.wantAll("t-0:7 t2-0:0")
+		s.join()
+		s.want("t2", 0)
+	})
+}
+
+func TestGroupContinuesAtTheFirstStoredRecord(t *testing.T) {
+	withSubscriber(t, []string{classicNames}, func(_ *testing.T, s *subscriber) {
+		s.commit("t", 0, 7)
+		s.commit("t", 1, 30)
+		s.h.addPartition("t")
+		s.h.starts = map[ids.TopicPartition]ids.Offset{}
+		for p := range int32(5) {
+			s.h.starts[ids.TopicPartition{Topic: "t", Partition: p}] = 20
+		}
+		s.want("t", 20, 30, -1, -1, 20)
+		s.wantAll("t-0:7 t-1:30 t-4:0")
+
+		s.h.policy.StartsLikeKafka = true
+		s.want("t", 7, 30, -1, -1, -1)
+		s.wantAll("t-0:7 t-1:30")
+	})
+}
+
+// storedTopics returns the topics for which group g has a record.
+func (s *subscriber) storedTopics() (topics []string) {
+	s.h.svc.rt.Look(s.h.svc.PartitionOf("g"), func(sh *shard) { topics = sh.newPartitions.Topics("g") })
+	return topics
+}
+
+func TestOnlyNewPartitionsNeedRecords(t *testing.T) {
+	withSubscriber(t, subscriberStyles, func(t *testing.T, s *subscriber) {
+		s.want("t", -1, -1, -1, -1)
+		s.h.createTopic("t1", 1)
+		s.join()
+		if got := s.storedTopics(); !slices.Equal(got, []string{"t1"}) {
+			t.Errorf("records for %q", got)
+		}
+		s.commit("t1", 0, 7)
+		s.join()
+		if got := s.storedTopics(); len(got) > 0 {
+			t.Errorf("after the commit, records for %q", got)
+		}
+	})
+}
+
+// Earlier releases have stored a record for each subscribed topic, and have dated no added partition.
+func TestRecordsOfEarlierReleasesKeepTheirStarts(t *testing.T) {
+	withSubscriber(t, []string{classicNames}, func(t *testing.T, s *subscriber) {
+		s.commit("t", 0, 7)
+		s.h.createTopic("t1", 2)
+		s.h.createTopic("t2", 1)
+		stored := map[string]*records.NewPartitionsValue{
+			"t":       {TopicID: s.h.topics["t"].id, Partitions: 3},
+			"t1":      {TopicID: s.h.topics["t1"].id, Partitions: 2, New: []int32{1}},
+			"t2":      {TopicID: s.h.topics["t2"].id, Partitions: 1},
+			"missing": {},
+		}
+		s.h.svc.do("g", func(*shard, int64) (o runtime.Outcome) {
+			for topic, v := range stored {
+				o.Records = append(o.Records, modern.Put(&records.NewPartitionsKey{GroupID: "g", Topic: topic}, v))
+			}
+			return o
+		}, func(err error) { t.Error(err) })
+		synctest.Wait()
+		s.failOver(func() {})
+		s.wantAll("t-0:7 t-3:0 t1-1:0")
+		if got := s.storedTopics(); !slices.Equal(got, []string{"t", "t1"}) {
+			t.Errorf("records for %q", got)
+		}
 	})
 }
 
@@ -316,40 +483,31 @@ func TestStoppedGroupKeepsANewPartitionWhileItHasOffsets(t *testing.T) {
 	withSubscriber(t, subscriberStyles, func(_ *testing.T, s *subscriber) {
 		s.commit("t", 0, 7)
 		s.h.addPartition("t")
-		s.idle(3 * baseline.GraceMs)
+		s.idle(3 * hourMs)
 		s.failOver(func() {})
 		s.join()
 		s.want("t", 7, -1, -1, -1, 0)
 	})
 }
 
-// A consumer that never commits must not read the partition again at each start.
-func TestPartitionStopsBeingNewWithoutCommits(t *testing.T) {
-	withSubscriber(t, consumerStyles, func(_ *testing.T, s *subscriber) {
-		s.h.addPartition("t")
-		s.idle(baseline.GraceMs)
-		s.want("t", -1, -1, -1, -1, 0)
-		s.idle(3 * baselineReviewMs)
-		s.want("t", -1, -1, -1, -1, -1)
-	})
-}
-
-func TestNewPartitionOutlivesAGroupThatExpiresInARestart(t *testing.T) {
+func TestNewPartitionKeepsAGroupWithoutOffsets(t *testing.T) {
 	withSubscriber(t, subscriberStyles, func(_ *testing.T, s *subscriber) {
 		s.h.addPartition("t")
 		s.stop()
-		s.idle(2 * baselineReviewMs)
+		s.idle(2 * sweepMs)
 		s.join()
 		s.want("t", -1, -1, -1, -1, 0)
 	})
 }
 
-func TestBaselinesOfAnAbandonedGroupAreDeleted(t *testing.T) {
+func TestNewPartitionsOfAnAbandonedGroupAreDeleted(t *testing.T) {
 	withSubscriber(t, subscriberStyles, func(t *testing.T, s *subscriber) {
 		s.h.addPartition("t")
 		s.stop()
-		s.idle(2 * baseline.GraceMs)
-		readGroup(s.h.svc, "g", func(sh *shard) bool { return sh.newPartitions.IsEmpty() && sh.newPartitions.Bytes() == 0 },
+		s.idle(8 * dayMs)
+		readGroup(s.h.svc, "g", func(sh *shard) bool {
+			return len(sh.newPartitions.Groups())+len(sh.groupIDs()) == 0 && sh.newPartitions.Bytes() == 0
+		},
 			func(error) bool { return false }, func(empty bool) {
 				if !empty {
 					t.Error("the table is not empty")
@@ -375,6 +533,7 @@ func TestDeletedOffsetsOfNewPartitionsStayDeleted(t *testing.T) {
 		deleteOffset(5)
 		s.want("t", 7, -1, -1, -1, -1, -1, 0)
 		deleteOffset(0)
+		deleteOffset(6)
 		s.join()
 		s.want("t", -1, -1, -1, -1, -1, -1, -1)
 
@@ -420,16 +579,14 @@ func (s *subscriber) wantAll(want string) {
 // Mirrors and backups copy this answer.
 func TestAllOffsetsIncludeNewPartitions(t *testing.T) {
 	withSubscriber(t, []string{classicNames, consumerNames}, func(_ *testing.T, s *subscriber) {
-		s.h.svc.awaitLogStarts = nil // a monitor must not wait for leaders
-		s.h.starts = map[ids.TopicPartition]ids.Offset{{Topic: "t", Partition: 4}: 3}
 		s.h.addPartition("t")
 		s.h.addPartition("t")
 		s.h.createTopic("t1", 1)
 		s.wantAll("")
 		s.stop()
-		s.wantAll("t-4:3 t-5:0 t1-0:0")
+		s.wantAll("t-4:0 t-5:0 t1-0:0")
 		s.commit("t", 5, 7)
-		s.wantAll("t-4:3 t-5:7 t1-0:0")
+		s.wantAll("t-4:0 t-5:7 t1-0:0")
 		r := ask(s.h.svc.OffsetDelete, &kmsg.OffsetDeleteRequest{Group: "g", Topics: []kmsg.OffsetDeleteRequestTopic{
 			{Topic: "t", Partitions: []kmsg.OffsetDeleteRequestTopicPartition{{Partition: 4}}},
 			{Topic: "t1", Partitions: []kmsg.OffsetDeleteRequestTopicPartition{{Partition: 0}}}}})
@@ -444,19 +601,19 @@ func TestCopiedTopicIsNotNew(t *testing.T) {
 		s.h.svc.TopicsChanged([]string{"t1"}, true)
 		s.join()
 		s.want("t1", -1)
-		s.idle(baselineReviewMs)
+		s.idle(sweepMs)
 		s.h.addPartition("t1")
 		s.want("t1", -1, 0)
 	})
 }
 
-func TestManualAssignmentGetsNoOffsets(t *testing.T) {
+func TestManualAssignmentGetsAnAddedPartition(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSubscriber(t, classicNames)
 		defer s.h.close()
 		s.commit("t", 1, 7)
 		s.h.addPartition("t")
-		s.want("t", -1, 7, -1, -1, -1)
+		s.want("t", -1, 7, -1, -1, 0)
 	})
 }
 
@@ -477,8 +634,8 @@ func TestOffsetFetchWaitsForAnAssignedPartition(t *testing.T) {
 	})
 }
 
-// The group's record is stored, but its baselines are not.
-func TestOffsetFetchNeedsStoredBaselines(t *testing.T) {
+// The group's record is stored, but its new partitions are not.
+func TestStartSurvivesFailedAppends(t *testing.T) {
 	withSubscriber(t, []string{classicPattern}, func(t *testing.T, s *subscriber) {
 		s.h.createTopic("t1", 1)
 		appends := 0
@@ -489,10 +646,10 @@ func TestOffsetFetchNeedsStoredBaselines(t *testing.T) {
 			return nil
 		}
 		s.join()
-		if code := ask(s.h.svc.OffsetFetch, fetchOf("g", 8, "t1", 0)).Groups[0].ErrorCode; code != kerr.NotCoordinator.Code {
-			t.Fatalf("code %d", code)
-		}
+		s.want("t1", 0)
 		s.h.log.Fail = nil
+		s.h.wait(modern.RetryAfter)
+		s.stop()
 		s.want("t1", 0)
 	})
 }

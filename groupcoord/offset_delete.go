@@ -22,16 +22,16 @@ func (s *Service) OffsetDelete(req *kmsg.OffsetDeleteRequest, reply func(*kmsg.O
 		return
 	}
 	s.do(req.Group, func(sh *shard, _ int64) runtime.Outcome {
-		var records, baselines []runtime.Record
+		var records, starts []runtime.Record
 		var topics []kmsg.OffsetDeleteResponseTopic
 		bad := kerr.GroupIDNotFound
 		if _, g := sh.find(req.Group); g != nil {
 			if bad = g.CheckOffsetDelete(); bad == nil {
 				records, topics = sh.offsets.Delete(known, g.Subscribed)
-				baselines = sh.newPartitions.offsetsDeleted(known, g)
+				starts = sh.newPartitions.offsetsDeleted(known, g)
 			}
 		}
-		return runtime.Outcome{Records: append(baselines, records...), Split: true, Done: func(_ int64, err error) {
+		return runtime.Outcome{Records: append(starts, records...), Split: true, Done: func(_ int64, err error) {
 			if err != nil {
 				answer(nil, code(err))
 				return

@@ -90,14 +90,21 @@ func (s *shard) sweepStep(now int64) runtime.Outcome {
 }
 
 // expired returns the tombstones of a group's expired offsets, and of the group itself
-// if it is empty and has no other offsets.
+// if it is empty and has no other offsets. The new partitions of a group without offsets keep it for the retention time.
 func (s *shard) expired(id string, now int64) []runtime.Record {
-	out, all := s.findExpired(id, now, s.cfg.KeepsOverdueOffsets && !s.sweep.makesRoom)
-	s.count.expired.Add(uint64(len(out)))
-	if _, g := s.find(id); all && g.IsEmpty() {
-		out = append(out, g.Tombstones()...)
+	_, g := s.find(id)
+	if g == nil {
+		return nil
 	}
-	return out
+	if share := s.share.Get(id); share != nil && share.IsQueue() {
+		share.Wake(now) // nothing reports that a closed topic was opened
+	}
+	out, all := s.findExpired(id, now, !s.sweep.makesRoom)
+	s.count.expired.Add(uint64(len(out)))
+	if all && g.IsEmpty() && (len(out) > 0 || !s.newPartitions.Has(id)) {
+		return slices.Concat(out, s.newPartitions.DeleteGroup(id), g.Tombstones())
+	}
+	return append(out, s.newPartitions.review(id, g, now)...)
 }
 
 // findExpired has the results of offsets.Store.Expired, and records the overdue offsets that it keeps.
@@ -111,7 +118,7 @@ func (s *shard) findExpired(id string, now int64, keepsOverdue bool) (out []runt
 		Time:        s.cfg.OffsetsRetention,
 		UnreadSince: func(topic string) (int64, bool) { return s.sweep.unreadSince(id, g, topic) },
 		Keeps: func(o offsets.Overdue) bool {
-			keeps := keepsOverdue && s.keepsOverdue(o)
+			keeps := keepsOverdue && now-o.Since < s.overdueLifeMs(id, g)
 			if keeps {
 				kept.add(o)
 			}

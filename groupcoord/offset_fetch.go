@@ -15,18 +15,15 @@ func (s *Service) OffsetFetch(req *kmsg.OffsetFetchRequest, reply func(*kmsg.Off
 	if req.Version < 8 {
 		groups = []kmsg.OffsetFetchRequestGroup{oneGroup(req)}
 	}
-	starts := make([]firstOffsets, len(groups))
 	all := newFanIn(len(groups), func(out []kmsg.OffsetFetchResponseGroup) {
-		s.fillFirstOffsets(starts, func() {
-			r := kmsg.NewPtrOffsetFetchResponse()
-			r.Version = req.Version
-			if req.Version >= 8 {
-				r.Groups = out
-			} else {
-				asOneGroup(r, &out[0])
-			}
-			reply(r)
-		})
+		r := kmsg.NewPtrOffsetFetchResponse()
+		r.Version = req.Version
+		if req.Version >= 8 {
+			r.Groups = out
+		} else {
+			asOneGroup(r, &out[0])
+		}
+		reply(r)
 	})
 	named := frame.Repeats[string]{}
 	for i := range groups {
@@ -36,10 +33,7 @@ func (s *Service) OffsetFetch(req *kmsg.OffsetFetchRequest, reply func(*kmsg.Off
 			all.set(i, refused)
 			continue
 		}
-		s.fetchGroup(&groups[i], req, func(g kmsg.OffsetFetchResponseGroup, first firstOffsets) {
-			starts[i] = first
-			all.set(i, g)
-		})
+		s.fetchGroup(&groups[i], req, func(g kmsg.OffsetFetchResponseGroup) { all.set(i, g) })
 	}
 }
 
@@ -73,40 +67,40 @@ func asOneGroup(r *kmsg.OffsetFetchResponse, g *kmsg.OffsetFetchResponseGroup) {
 	}
 }
 
-// fetchGroup fetches the offsets of one group. If the group's subscription has just changed, its baselines are stored first.
-func (s *Service) fetchGroup(g *kmsg.OffsetFetchRequestGroup, req *kmsg.OffsetFetchRequest, done func(kmsg.OffsetFetchResponseGroup, firstOffsets)) {
-	failed := func(err error) { done(fetchFailed(g, req.Version, fetchCode(err)), firstOffsets{}) }
+// fetchGroup fetches the offsets of one group. It first stores which of the partitions are new.
+// A request for all offsets gets them as they are stored, so that tools can see and copy an offset whose record was deleted.
+func (s *Service) fetchGroup(g *kmsg.OffsetFetchRequestGroup, req *kmsg.OffsetFetchRequest, done func(kmsg.OffsetFetchResponseGroup)) {
+	failed := func(err error) { done(fetchFailed(g, req.Version, fetchCode(err))) }
 	read := func(sh *shard, now int64) runtime.Outcome {
-		out, starts := sh.fetchOffsets(g, req, now)
+		known, unknown := s.splitFetch(g, req.Version)
+		likeKafka := s.policy(g.Group).StartsLikeKafka
+		out := sh.fetchOffsets(known, req, likeKafka, now)
+		if out.ErrorCode == 0 {
+			out.Topics = append(out.Topics, unknown...)
+		}
 		return runtime.Outcome{Done: func(_ int64, err error) {
-			if err != nil {
+			switch {
+			case err != nil:
 				failed(err)
-				return
+			case likeKafka || g.Topics == nil:
+				done(out)
+			default:
+				s.skipDeleted(&out, func() { done(out) })
 			}
-			done(out, starts)
 		}}
 	}
 	s.do(g.Group, func(sh *shard, now int64) runtime.Outcome {
-		var records []runtime.Record
-		if g.Topics != nil {
-			records = sh.newPartitions.missing(g.Group, now)
-		}
+		records := sh.newPartitions.beforeFetch(g)
 		if len(records) == 0 {
 			return read(sh, now)
 		}
-		return runtime.Outcome{Records: records, Split: true, Done: func(_ int64, err error) {
-			if err != nil {
-				failed(err)
-				return
-			}
-			s.do(g.Group, read, failed)
-		}}
+		// The answer is the same without the records. If they fail, the group may only get a start once more.
+		return runtime.Outcome{Records: records, Split: true, Done: func(int64, error) { s.do(g.Group, read, failed) }}
 	}, failed)
 }
 
-// fetchOffsets returns the answer for one group, and the partitions in it that start at their first record.
-func (sh *shard) fetchOffsets(g *kmsg.OffsetFetchRequestGroup, req *kmsg.OffsetFetchRequest, now int64) (kmsg.OffsetFetchResponseGroup, firstOffsets) {
-	known, unknown := sh.s.splitFetch(g, req.Version)
+// fetchOffsets returns the answer for one group, whose topics have their names and ids.
+func (sh *shard) fetchOffsets(g *kmsg.OffsetFetchRequestGroup, req *kmsg.OffsetFetchRequest, likeKafka bool, now int64) kmsg.OffsetFetchResponseGroup {
 	memberID := ""
 	if g.MemberID != nil {
 		memberID = *g.MemberID
@@ -114,24 +108,26 @@ func (sh *shard) fetchOffsets(g *kmsg.OffsetFetchRequestGroup, req *kmsg.OffsetF
 	_, committed := sh.find(g.Group)
 	if committed != nil {
 		if bad := committed.CheckFetch(memberID, g.MemberEpoch); bad != nil {
-			return fetchFailed(g, req.Version, bad.Code), firstOffsets{}
+			return fetchFailed(g, req.Version, bad.Code)
 		}
 	}
 	image := sh.image()
-	if sh.keeper.restores(g.Group) || sh.newPartitions.awaitsMetadata(known, image, now) {
-		return fetchFailed(g, req.Version, kerr.CoordinatorLoadInProgress.Code), firstOffsets{}
+	if sh.keeper.restores(g.Group) || !likeKafka && sh.newPartitions.awaitsMetadata(g, image, now) {
+		return fetchFailed(g, req.Version, kerr.CoordinatorLoadInProgress.Code)
 	}
-	out := sh.offsets.Fetch(known, committed != nil, req.RequireStable)
-	if known.Topics == nil {
-		sh.newPartitions.addTo(&out, image, req.RequireStable)
+	out := sh.offsets.Fetch(g, committed != nil, req.RequireStable)
+	if committed != nil && !likeKafka {
+		v := sh.newPartitions.view(g.Group, committed, image)
+		if g.Topics == nil {
+			sh.newPartitions.addTo(&out, v, image, req.RequireStable)
+		} else {
+			startAtZero(&out, v, image)
+		}
 	}
-	starts := sh.newPartitions.findIn(&out, image)
-	starts.isAwaited = known.Topics != nil
-	if known.Topics == nil && req.Version >= fetchByTopicID {
+	if g.Topics == nil && req.Version >= fetchByTopicID {
 		out.Topics = sh.s.withIDs(out.Topics)
 	}
-	out.Topics = append(out.Topics, unknown...)
-	return out, starts
+	return out
 }
 
 // splitFetch sets the topic names or ids that the request version lacks, and returns the answers for

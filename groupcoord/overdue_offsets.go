@@ -2,18 +2,15 @@ package groupcoord
 
 import (
 	"cmp"
-	"maps"
 	"slices"
-	"sync/atomic"
 
 	"github.com/gregorbroker/gregor/groupcoord/offsets"
 	"github.com/gregorbroker/gregor/internal/fair"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
-// An offset is overdue when its retention time has passed. With Config.KeepsOverdueOffsets, it is kept until the start of
-// its log has passed it. That includes an offset at the end of the log, because records may still arrive. An offset before
-// the start has no use: its consumer gets OFFSET_OUT_OF_RANGE, and applies auto.offset.reset as if there were no offset.
+// An offset is overdue when offsets.retention.minutes has passed. A group without members keeps it for the case that the
+// group returns, until gregor.offsets.retention.max.minutes has passed too. A group that runs has left the topic, and loses it.
 //
 // The table of groups does not count overdue offsets, so they cause no refusal. They may use the free part of the table,
 // up to a fraction. Each sweep deletes those that do not fit, beginning with the groups that have been unused for longest.
@@ -23,14 +20,8 @@ const overdueFraction = 0.25
 
 // overdueOffsets is what the sweeps of a shard know about its overdue offsets.
 type overdueOffsets struct {
-	bytes int // as the last sweep has found them
-	// starts has the log starts for which the last sweep has asked, as far as the leaders have answered. An old answer
-	// only keeps an offset longer.
-	starts atomic.Pointer[map[ids.TopicIDPartition]ids.Offset]
-
-	// The running sweep has found these so far.
-	groups     []overdueGroup
-	partitions map[ids.TopicPartition]ids.TopicID
+	bytes  int            // as the last sweep has found them
+	groups []overdueGroup // that the running sweep has found so far
 }
 
 // overdueGroup describes the overdue offsets of one group.
@@ -48,20 +39,16 @@ func (g *overdueGroup) add(o offsets.Overdue) {
 	g.usedAt, g.topic = max(g.usedAt, o.Since), o.Topic
 }
 
-// keepsOverdue reports whether a consumer may still continue at an overdue offset.
-func (s *shard) keepsOverdue(o offsets.Overdue) bool {
-	id, exists := s.s.topics.IDOf(o.Topic)
-	if !exists || o.Offset < 0 {
-		return false
+// overdueLifeMs returns the unread time up to which a group keeps an overdue offset.
+func (s *shard) overdueLifeMs(id string, g group) int64 {
+	if !g.IsEmpty() {
+		return 0
 	}
-	if starts := s.overdue.starts.Load(); starts != nil && o.Offset < (*starts)[ids.TopicIDPartition{Topic: id, Partition: o.Partition}] {
-		return false
+	policy := s.s.policy(id)
+	if policy.StartsLikeKafka {
+		return 0
 	}
-	if s.overdue.partitions == nil {
-		s.overdue.partitions = map[ids.TopicPartition]ids.TopicID{}
-	}
-	s.overdue.partitions[o.TopicPartition] = id
-	return true
+	return policy.MaxRetentionMs
 }
 
 // addOverdue records the overdue offsets that a group keeps. The group itself is overdue too if it has nothing else.
@@ -69,7 +56,7 @@ func (s *shard) addOverdue(kept overdueGroup, deleted int) {
 	if kept.offsets == 0 {
 		return
 	}
-	if kind, g := s.find(kept.id); g.IsEmpty() && kept.offsets+deleted == s.offsets.CountOf(kept.id) {
+	if kind, _ := s.find(kept.id); kept.offsets+deleted == s.offsets.CountOf(kept.id) {
 		kept.bytes += groupBytes
 		if kind != s.classic {
 			kept.bytes += modernBytes
@@ -80,21 +67,16 @@ func (s *shard) addOverdue(kept overdueGroup, deleted int) {
 
 // measureOverdue finds the overdue offsets of a loaded shard, so that the table does not count them until the first sweep.
 func (s *shard) measureOverdue(now int64) {
-	if !s.cfg.KeepsOverdueOffsets {
-		return
-	}
 	for _, id := range s.groupIDs() {
 		s.findExpired(id, min(now, s.s.clock.ExpiryTime()), true)
 	}
 	s.finishOverdue()
 }
 
-// finishOverdue ends a sweep, and asks for the log starts that the next one needs. It returns the groups
-// with overdue offsets.
+// finishOverdue ends a sweep. It returns the groups with overdue offsets.
 func (s *shard) finishOverdue() []overdueGroup {
-	groups, partitions := s.overdue.groups, s.overdue.partitions
-	s.overdue.groups, s.overdue.partitions = nil, nil
-	s.askForStarts(partitions)
+	groups := s.overdue.groups
+	s.overdue.groups = nil
 	bytes := 0
 	for _, g := range groups {
 		bytes += g.bytes
@@ -139,25 +121,11 @@ func (s *shard) setOverdueBytes(n int) {
 	s.overdue.bytes = n
 }
 
-func (s *shard) askForStarts(partitions map[ids.TopicPartition]ids.TopicID) {
-	s.overdue.starts.Store(nil)
-	if len(partitions) == 0 {
-		return
-	}
-	s.s.logStarts(slices.Collect(maps.Keys(partitions)), func(found map[ids.TopicPartition]ids.Offset) {
-		starts := make(map[ids.TopicIDPartition]ids.Offset, len(found))
-		for tp, start := range found {
-			starts[ids.TopicIDPartition{Topic: partitions[tp], Partition: tp.Partition}] = start
-		}
-		s.overdue.starts.Store(&starts)
-	})
-}
-
 // isAbandoned reports whether an offset is kept only for the case that its group returns. Metrics leave it out, so that an
 // abandoned group raises an alert no longer than for the retention time. A mirror commits its copy of such an offset
 // again and again, so there only a change of the offset counts.
 func (s *shard) isAbandoned(id string, g group, topic string, c *offsets.Committed, now int64) bool {
-	if !s.cfg.KeepsOverdueOffsets || now-c.MovedAt < s.cfg.OffsetsRetention {
+	if now-c.MovedAt < s.cfg.OffsetsRetention {
 		return false
 	}
 	since, isUnread := s.sweep.knownUnreadSince(id, g, topic)

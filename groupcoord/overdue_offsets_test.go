@@ -3,8 +3,6 @@ package groupcoord
 import (
 	"fmt"
 	"maps"
-	"math/rand/v2"
-	"sync"
 	"testing"
 	"testing/synctest"
 
@@ -18,42 +16,22 @@ const (
 	dayMs  = 24 * hourMs
 )
 
-// absences is a coordinator with the default retention, and the log of the topic u.
+// absences is a coordinator with the default retention, whose groups keep offsets for up to 60 days.
 type absences struct {
 	*testCoordinator
 	t     *testing.T
 	epoch ids.LeaderEpoch
 	table *fair.Table
-
-	mu          sync.Mutex
-	start       ids.Offset
-	isReachable bool
-	asked       int // partitions in all requests for log starts
 }
 
 func newAbsences(t *testing.T) *absences {
-	h := newTestCoordinator(func(c *Config) { c.KeepsOverdueOffsets, c.OffsetsRetentionCheck = true, 6*hourMs })
+	h := newTestCoordinator(func(c *Config) { c.OffsetsRetentionCheck = 6 * hourMs })
 	t.Cleanup(h.close)
-	a := &absences{testCoordinator: h, t: t, epoch: 1, isReachable: true}
-	h.svc.logStarts, h.svc.tables = a.logStarts, fair.NewTables()
+	a := &absences{testCoordinator: h, t: t, epoch: 1}
+	h.policy.MaxRetentionMs, h.svc.tables = 60*dayMs, fair.NewTables()
 	a.table = h.svc.tables.Groups
 	h.lead(1)
 	return a
-}
-
-func (a *absences) logStarts(list []ids.TopicPartition, done func(map[ids.TopicPartition]ids.Offset)) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.asked += len(list)
-	if a.isReachable {
-		go done(map[ids.TopicPartition]ids.Offset{{Topic: "u"}: a.start})
-	}
-}
-
-func (a *absences) setLog(start ids.Offset, isReachable bool) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.start, a.isReachable = start, isReachable
 }
 
 func (a *absences) pass(days int) {
@@ -90,70 +68,52 @@ func (a *absences) want(group string, want ids.Offset) {
 	}
 }
 
-// Groups stay away for up to 60 days, while records arrive in some weeks and are deleted after 30 days. Coordinators change,
-// and the leader is not always reachable. A group that returns must find its offset unless retention has deleted its next
-// record. In the end, no abandoned group may remain.
-func TestLongAbsencesSkipNoRecord(t *testing.T) {
-	for seed := range uint64(10) {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { stayAway(newAbsences(t), rand.New(rand.NewPCG(seed, 0))) })
+func TestUnreadOffsetHasALongestLife(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := newAbsences(t)
+		a.commit("g", 5)
+		a.pass(30)
+		a.changeCoordinator()
+		a.pass(29)
+		a.want("g", 5)
+		a.pass(2)
+		a.want("g", -1)
+		if left := a.svc.Stats(); left.Offsets > 0 || len(left.Classic) > 0 || a.svc.count.overdueBytes.Load() != 0 {
+			t.Errorf("%d offsets, %d overdue bytes and the groups %v remain", left.Offsets, a.svc.count.overdueBytes.Load(), left.Classic)
+		}
+	})
+}
+
+func TestOffsetExpiresAfterTheRetentionTime(t *testing.T) {
+	for name, policy := range map[string]Policy{
+		"a lower longest life": {MaxRetentionMs: dayMs},
+		"Kafka's policy":       {MaxRetentionMs: 60 * dayMs, StartsLikeKafka: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				a := newAbsences(t)
+				a.policy = policy
+				a.commit("g", 5)
+				a.pass(6)
+				a.want("g", 5)
+				a.pass(2)
+				a.want("g", -1)
+			})
 		})
 	}
 }
 
-func stayAway(a *absences, rng *rand.Rand) {
-	var ends []ids.Offset // by day
-	var start, end, perDay ids.Offset
-	next, returnsOn := map[string]ids.Offset{}, make([]int, 8)
-	for day := range 150 {
-		if day%7 == 0 {
-			perDay = ids.Offset(rng.IntN(2))
-		}
-		end += perDay
-		if ends = append(ends, end); day >= 30 {
-			start = ends[day-30]
-		}
-		a.setLog(start, rng.IntN(4) > 0)
-		if rng.IntN(10) == 0 {
-			a.changeCoordinator()
-		}
-		for i := range returnsOn {
-			if group := fmt.Sprint("g", i); returnsOn[i] == day {
-				if offset, hasRead := next[group]; hasRead && offset >= start {
-					a.want(group, offset)
-				}
-				a.commit(group, end)
-				next[group], returnsOn[i] = end, day+1+rng.IntN(60)
-			}
-		}
-		a.pass(1)
-	}
-	a.setLog(end+1, true)
-	a.pass(8)
-	if left := a.svc.Stats(); left.Offsets > 0 || len(left.Classic) > 0 || a.svc.count.overdueBytes.Load() != 0 {
-		a.t.Errorf("%d offsets, %d overdue bytes and the groups %v remain", left.Offsets, a.svc.count.overdueBytes.Load(), left.Classic)
-	}
-}
-
-func TestOffsetIsKeptWhileItsLogStartIsUnknown(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		a := newAbsences(t)
-		for i := range 100 {
-			a.commit(fmt.Sprint("g", i), 5)
-		}
-		a.setLog(6, false)
-		a.pass(6)
-		if a.asked > 0 {
-			t.Error("a leader is asked before an offset is overdue")
-		}
-		a.pass(2)
-		a.want("g0", 5)
-		if sweeps := 2 * 5; a.asked > sweeps {
-			t.Errorf("%d sweeps have asked for the one partition %d times", sweeps, a.asked)
-		}
-		a.setLog(6, true)
-		a.pass(1)
-		a.want("g0", -1)
+func TestRunningGroupLosesTheOffsetsOfATopicThatItHasLeft(t *testing.T) {
+	withSubscriber(t, []string{classicNames, consumerNames}, func(_ *testing.T, s *subscriber) {
+		s.h.policy.MaxRetentionMs = 60 * dayMs
+		s.commit("t", 0, 7)
+		s.commit("u", 0, 7)
+		s.h.addPartition("u")
+		s.join()
+		s.idle(6 * dayMs)
+		s.wantAll("t-0:7 u-0:7 u-1:0")
+		s.idle(2 * dayMs)
+		s.wantAll("t-0:7")
 	})
 }
 

@@ -8,17 +8,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/groupcoord/baseline"
 	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
-	"github.com/gregorbroker/gregor/groupcoord/sharemembers"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
 // stoppedQueue is the share group g. It has no members, and the start offset 5 in the only partition of topic u.
 type stoppedQueue struct {
 	*subscriber
-	settings sharemembers.Queue
-	closed   string // a topic
+	isQueue bool
+	closed  string // a topic
 }
 
 type closedTopics struct {
@@ -38,19 +36,19 @@ func withStoppedQueue(t *testing.T, test func(*stoppedQueue)) {
 		q := &stoppedQueue{subscriber: newSubscriber(t, "")}
 		defer q.h.close()
 		q.failOver(func() {
-			q.h.svc.share.Queue = func(string) sharemembers.Queue { return q.settings }
+			q.h.svc.share.IsQueue = func(string) bool { return q.isQueue }
 			q.h.svc.topics = closedTopics{q.h.topics, &q.closed}
 		})
 		q.must("alter", ask(q.h.svc.AlterShareGroupOffsets, &kmsg.AlterShareGroupOffsetsRequest{GroupID: "g",
 			Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{{Topic: "u",
 				Partitions: []kmsg.AlterShareGroupOffsetsRequestTopicPartition{{StartOffset: 5}}}}}).ErrorCode)
-		q.configure(sharemembers.Queue{Exists: true})
+		q.configure(true)
 		test(q)
 	})
 }
 
-func (q *stoppedQueue) configure(settings sharemembers.Queue) {
-	q.settings = settings
+func (q *stoppedQueue) configure(isQueue bool) {
+	q.isQueue = isQueue
 	q.h.svc.OwnSettingsChanged("g")
 	synctest.Wait()
 }
@@ -96,7 +94,7 @@ func TestStoppedQueueStartsNewPartitions(t *testing.T) {
 			q.h.createTopic("u", 2)
 			q.wantStarts("00")
 			q.deleteTopic()
-			q.idle(3 * baseline.GraceMs)
+			q.idle(3 * hourMs)
 			q.failOver(func() { q.h.createTopic("u", 3) })
 			q.wantStarts("000")
 		},
@@ -114,14 +112,14 @@ func TestStoppedQueueStartsNewPartitions(t *testing.T) {
 			q.wantStarts("0")
 		},
 		"no queue": func(q *stoppedQueue) {
-			q.configure(sharemembers.Queue{})
+			q.configure(false)
 			q.h.addPartition("u")
 			q.wantStarts("5-")
-			q.configure(sharemembers.Queue{Exists: true})
+			q.configure(true)
 			q.wantStarts("50")
 		},
-		"a setting that skips records": func(q *stoppedQueue) {
-			q.configure(sharemembers.Queue{Exists: true, SkipsRecords: true})
+		"Kafka's policy": func(q *stoppedQueue) {
+			q.h.policy.StartsLikeKafka = true
 			q.h.addPartition("u")
 			q.wantStarts("50")
 			q.h.createTopic("u", 1)
@@ -132,13 +130,13 @@ func TestStoppedQueueStartsNewPartitions(t *testing.T) {
 			q.h.addPartition("u")
 			q.wantStarts("5-")
 			q.closed = ""
-			q.idle(baselineReviewMs)
+			q.idle(sweepMs)
 			q.wantStarts("50")
 		},
 		"restored": func(q *stoppedQueue) {
 			q.deleteTopic()
 			q.h.topics["u"], q.h.createdAt = catalogEntry{ids.TopicID{1}, 1}, map[string]ids.Offset{"u": ids.NoOffset}
-			q.idle(baselineReviewMs)
+			q.idle(sweepMs)
 			q.h.addPartition("u")
 			q.wantStarts("--")
 		},

@@ -28,7 +28,7 @@ func (sh *shard) correctOldEpochs(req *kmsg.OffsetCommitRequest) {
 				continue
 			}
 			p.LeaderEpoch = int32(ids.NoEpoch)
-			if runsSince < topic.CreatedAt {
+			if runsSince < topic.CreatedAt && !sh.s.policy(req.Group).StartsLikeKafka {
 				p.Offset = 0
 			}
 		}

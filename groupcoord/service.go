@@ -35,7 +35,6 @@ import (
 	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/groupcoord/modern"
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
-	"github.com/gregorbroker/gregor/groupcoord/sharemembers"
 	"github.com/gregorbroker/gregor/groupcoord/streams"
 	"github.com/gregorbroker/gregor/internal/fair"
 	"github.com/gregorbroker/gregor/protocol/batch"
@@ -64,16 +63,23 @@ type Options struct {
 	// LogEnds looks up the partitions of backlogs, on this or other brokers. It returns at once. Later,
 	// it calls the callback `done` on another goroutine, with one result for each backlog.
 	LogEnds func(backlogs []deliverystate.Backlog, done func([]LogEnd))
-	// LogStarts is like LogEnds, for the start offsets of partitions. The result lacks those that are not known.
+	// LogStarts is like LogEnds, for the start offsets of partitions, but asks no other broker. The result lacks those that
+	// are not known. It may be nil.
 	LogStarts func(partitions []ids.TopicPartition, done func(map[ids.TopicPartition]ids.Offset))
-	// AwaitLogStarts is like LogStarts, but waits a few seconds for the leaders that do not answer at once.
-	AwaitLogStarts func(partitions []ids.TopicPartition, done func(map[ids.TopicPartition]ids.Offset))
-	Clock          Clock
-	Logger         *zap.Logger
+	// Policy returns the current policy of a group. If it is nil, all groups have the zero value.
+	Policy func(group string) Policy
+	Clock  Clock
+	Logger *zap.Logger
 	// NewUUID returns the random part of new member ids.
 	NewUUID func() string
 	// Tables count the groups and members. They may be nil.
 	Tables fair.Tables
+}
+
+// Policy has the settings that apply to groups of all kinds.
+type Policy struct {
+	StartsLikeKafka bool  // gregor.group.start.policy is "kafka"
+	MaxRetentionMs  int64 // gregor.offsets.retention.max.minutes
 }
 
 // ShareOptions are the parameters for share groups.
@@ -82,8 +88,8 @@ type ShareOptions struct {
 	Enabled func() bool
 	// Settings returns the current settings of a share group. If it is nil, the settings in Config apply.
 	Settings func(group string) modern.Settings
-	// Queue says whether a share group is a queue. If it is nil, none is.
-	Queue func(group string) sharemembers.Queue
+	// IsQueue reports whether a share group is a queue. If it is nil, none is.
+	IsQueue func(group string) bool
 	// States is used to send requests to the coordinators that store the states of share groups.
 	States deliverystate.GroupPersister
 	// Transactional reports whether a group accepts records in transactions. If it is nil, no group does.
@@ -124,7 +130,7 @@ type Service struct {
 	streamsProtocol  func() bool
 	logEnds          func([]deliverystate.Backlog, func([]LogEnd))
 	logStarts        func([]ids.TopicPartition, func(map[ids.TopicPartition]ids.Offset))
-	awaitLogStarts   func([]ids.TopicPartition, func(map[ids.TopicPartition]ids.Offset))
+	policy           func(group string) Policy
 	count            counters
 }
 
@@ -140,7 +146,10 @@ func New(o Options) *Service {
 	if s.streamsProtocol = o.Streams.Enabled; s.streamsProtocol == nil {
 		s.streamsProtocol = func() bool { return true }
 	}
-	s.logStarts, s.awaitLogStarts = o.LogStarts, o.AwaitLogStarts
+	if s.policy = o.Policy; s.policy == nil {
+		s.policy = func(string) Policy { return Policy{} }
+	}
+	s.logStarts = o.LogStarts
 	s.streamsConfig = s.cfg.streamsGroups(o.Streams.Settings)
 	s.count.rebalances = make([]atomic.Uint64, len(kindTable))
 	s.consumerConfig = s.cfg.consumers(o.Settings)

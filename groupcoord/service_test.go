@@ -31,6 +31,7 @@ type testCoordinator struct {
 	names func()
 	racks []string // store the partitions of each topic in turn
 
+	policy    Policy
 	createdAt map[string]ids.Offset // see createTopic
 	starts    map[ids.TopicPartition]ids.Offset
 }
@@ -74,7 +75,7 @@ func newTestCoordinator(change func(*Config)) *testCoordinator {
 	}
 	var mu sync.Mutex
 	last := 0
-	h.svc = New(Options{Config: cfg, Log: h.log, Topics: h.topics, Image: h.image, Share: ShareOptions{States: h.states}, LogEnds: logEndsAt100, LogStarts: h.logStarts, AwaitLogStarts: h.logStarts, Clock: h.clock, Logger: zap.NewNop(), NewUUID: func() string {
+	h.svc = New(Options{Config: cfg, Log: h.log, Topics: h.topics, Image: h.image, Share: ShareOptions{States: h.states}, LogEnds: logEndsAt100, LogStarts: h.logStarts, Policy: func(string) Policy { return h.policy }, Clock: h.clock, Logger: zap.NewNop(), NewUUID: func() string {
 		mu.Lock()
 		defer mu.Unlock()
 		last++

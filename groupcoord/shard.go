@@ -95,12 +95,15 @@ func (s *shard) Replay(e runtime.Entry, loading bool) error {
 		defer s.newPartitions.replayed(key, value)
 	}
 	switch k := key.(type) {
-	case *records.TopicBaselineKey:
-		v, _ := value.(*records.TopicBaselineValue)
+	case *records.NewPartitionsKey:
+		v, _ := value.(*records.NewPartitionsValue)
 		s.newPartitions.Replay(k, v)
 	case *records.OldestMemberKey:
 		v, _ := value.(*records.OldestMemberValue)
 		s.newPartitions.ReplayOldestMember(k.GroupID, v)
+	case *records.GrowthCheckedKey:
+		v, _ := value.(*records.GrowthCheckedValue)
+		s.newPartitions.replayCheck(v)
 	case *records.OffsetCommitKey:
 		v, _ := value.(*records.OffsetCommitValue)
 		s.replayOffset(k, v, e)
@@ -207,7 +210,7 @@ func (s *shard) Loaded(now int64) runtime.Outcome {
 		k.Loaded(s.context(now))
 	}
 	s.loaded = true
-	s.newPartitions.loaded(now)
+	s.newPartitions.loaded()
 	s.measureOverdue(now)
 	s.settleSoon(s.claims.Unsettled())
 	out := s.classic.outcome(s.classic.Loaded(now), nil)
@@ -254,7 +257,7 @@ func (s *shard) Expire(now int64) runtime.Outcome {
 		return s.keeper.expire(now)
 	}
 	if at, ok := s.newPartitions.deadline(); ok && at <= now {
-		return s.newPartitions.expire(now)
+		return s.newPartitions.expire()
 	}
 	return s.sweepStep(now)
 }
@@ -266,7 +269,7 @@ func (s *shard) ShiftDeadlines(ms int64) {
 	}
 	s.settlements.shift(ms)
 	s.keeper.due.at += ms
-	s.newPartitions.shift(ms)
+	s.newPartitions.retryAt += ms
 	s.sweep.next += ms
 }
 

@@ -19,7 +19,7 @@ func (s *Service) ShareGroupHeartbeat(c Caller, req *kmsg.ShareGroupHeartbeatReq
 		b.refuse(bad)
 		return
 	}
-	b.start(b, s, c, req.GroupID, req.MemberEpoch, len(req.SubscribedTopicNames))
+	b.start(b, s, c, req.GroupID, req.MemberEpoch)
 }
 
 // shareHeartbeat is a ShareGroupHeartbeat that is being handled.

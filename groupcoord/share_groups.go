@@ -19,8 +19,8 @@ type shareGroups struct {
 
 func newShareGroups(sh *shard) groupKind {
 	cfg := sh.cfg.shareGroups(sh.s.share.Settings)
-	cfg.Baselines = &sh.newPartitions.Table
-	cfg.Queue = sh.s.share.Queue
+	cfg.Starts, cfg.NewIn = &sh.newPartitions.Table, sh.newPartitions.newToShareGroup
+	cfg.IsQueue = sh.s.share.IsQueue
 	cfg.IsClosed = func(topic string) bool { return sh.s.topics.MirrorSource(topic) != "" }
 	gs := sharemembers.New(cfg)
 	sh.share = &shareGroups{gs, modernGroups[*sharemembers.Group]{sh, gs, "share group "}}

@@ -22,7 +22,7 @@ func (s *Service) StreamsGroupHeartbeat(c Caller, req *kmsg.StreamsGroupHeartbea
 		b.refuse(bad)
 		return
 	}
-	b.start(b, s, c, req.Group, req.MemberEpoch, 0)
+	b.start(b, s, c, req.Group, req.MemberEpoch)
 }
 
 // streamsHeartbeat is a StreamsGroupHeartbeat that is being handled.

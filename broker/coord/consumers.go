@@ -34,6 +34,11 @@ func asTopic(t *image.Topic) (modern.Topic, bool) {
 	return modern.Topic{Name: t.Name, ID: t.ID, Partitions: int32(len(t.Partitions)), CreatedAt: t.CreatedAt}, true
 }
 
+// PartitionsAt implements modern.Image.
+func (w metadataImage) PartitionsAt(topic string, version ids.Offset) int32 {
+	return w.Topics.ByName(topic).PartitionsAt(version)
+}
+
 // Racks implements modern.Image.
 func (w metadataImage) Racks(topic string, partition int32) []string {
 	p := w.Topics.Partition(ids.TopicPartition{Topic: topic, Partition: partition})

@@ -14,19 +14,15 @@ import (
 // HighWatermarks asks the leaders of partitions for their high watermarks. The result lacks the partitions whose
 // leader has answered with an error, or has not answered when ctx ends.
 func (g *Groups) HighWatermarks(ctx context.Context, list []ids.TopicPartition) map[ids.TopicPartition]ids.Offset {
-	return g.listOffsets(ForMeasuring(ctx), list, replica.Latest)
+	ask := func(ctx context.Context, leader ids.NodeID, led []ids.TopicPartition) map[ids.TopicPartition]ids.Offset {
+		return g.ends.listOffsets(ctx, leader, led, replica.Latest)
+	}
+	return askLeaders(ForMeasuring(ctx), g.ends, list, func(tp ids.TopicPartition) ids.TopicPartition { return tp }, ask)
 }
 
 // LogStarts is like HighWatermarks for the first offsets.
 func (g *Groups) LogStarts(ctx context.Context, list []ids.TopicPartition) map[ids.TopicPartition]ids.Offset {
-	return g.listOffsets(ctx, list, replica.Earliest)
-}
-
-func (g *Groups) listOffsets(ctx context.Context, list []ids.TopicPartition, timestamp int64) map[ids.TopicPartition]ids.Offset {
-	ask := func(ctx context.Context, leader ids.NodeID, led []ids.TopicPartition) map[ids.TopicPartition]ids.Offset {
-		return g.ends.listOffsets(ctx, leader, led, timestamp)
-	}
-	return askLeaders(ctx, g.ends, list, func(tp ids.TopicPartition) ids.TopicPartition { return tp }, ask)
+	return g.starts.ask(ForMeasuring(ctx), list)
 }
 
 // RecordTimes asks the leaders of partitions for the timestamps at positions, see backlog.RecordTimes. The result lacks

@@ -10,12 +10,13 @@
 package coord
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"fmt"
 	"maps"
 	"slices"
-	"sync"
+	"strings"
 	"time"
 
 	"github.com/gregorbroker/gregor/broker/backlog"
@@ -25,7 +26,6 @@ import (
 	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/groupcoord/modern"
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
-	"github.com/gregorbroker/gregor/groupcoord/sharemembers"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -35,10 +35,10 @@ import (
 // Groups is the group coordinator of this broker.
 type Groups struct {
 	*groupcoord.Service
-	peers *peers
-	ends  *logEnds
-	// silentUntil has a time.Time for each ids.NodeID that has let a request of logStarts time out.
-	silentUntil sync.Map
+	peers  *peers
+	ends   *logEnds
+	starts *logStarts
+	policy func(group string) groupcoord.Policy
 
 	servesStreams func() bool
 }
@@ -60,6 +60,7 @@ func NewGroups(o GroupOptions) *Groups {
 	streams := streamsOptions(o.Config, o.Image)
 	g := &Groups{peers: newPeers(o.Dial), servesStreams: streams.Enabled}
 	g.ends = &logEnds{Broker: o.Broker, peers: g.peers, counter: backlog.NewCounter(replicas), times: backlog.NewRecordTimes(replicas)}
+	g.starts, g.policy = &logStarts{ends: g.ends}, o.policy
 	timeout := time.Duration(broker.Int(prop.RequestTimeoutMs)) * time.Millisecond
 	g.Service = groupcoord.New(groupcoord.Options{
 		Config:   GroupConfig(broker),
@@ -74,7 +75,7 @@ func NewGroups(o GroupOptions) *Groups {
 			Partitions:    topics{o.Image}.keptPartitions,
 			Enabled:       func() bool { return o.Image().Features.Level(image.ShareVersionFeature) >= 1 },
 			Settings:      shareGroups{Broker: o.Broker}.coordinatorSettings,
-			Queue:         shareGroups{Broker: o.Broker}.queue,
+			IsQueue:       func(group string) bool { return configs.IsQueue(shareGroups{Broker: o.Broker}.own(group)) },
 			States:        o.States,
 			Transactional: o.transactional,
 			Leaders:       o.Claims,
@@ -83,11 +84,9 @@ func NewGroups(o GroupOptions) *Groups {
 			go func() { done(g.LogEnds(list, timeout)) }()
 		},
 		LogStarts: func(list []ids.TopicPartition, done func(map[ids.TopicPartition]ids.Offset)) {
-			go func() { done(g.logStarts(list)) }()
+			go func() { done(g.starts.known(list)) }()
 		},
-		AwaitLogStarts: func(list []ids.TopicPartition, done func(map[ids.TopicPartition]ids.Offset)) {
-			go func() { done(g.awaitLogStarts(list)) }()
-		},
+		Policy:  g.policy,
 		Streams: streams,
 		Clock:   runtime.SystemClock{Wall: o.Now, Expiry: o.ExpiryTime},
 		Logger:  o.Logger,
@@ -105,10 +104,12 @@ func NewGroups(o GroupOptions) *Groups {
 	return g
 }
 
-func (g shareGroups) queue(group string) sharemembers.Queue {
-	own := g.own(group)
-	reset := own[prop.ShareAutoOffsetReset.Name()]
-	return sharemembers.Queue{Exists: configs.IsQueue(own), SkipsRecords: reset != "" && reset != "earliest"}
+// policy returns the settings of a group. Its own values replace those of the broker.
+func (b Broker) policy(group string) groupcoord.Policy {
+	own, broker := shareGroups{Broker: b}.own(group), b.Config()
+	start := cmp.Or(strings.TrimSpace(own[prop.GregorGroupStartPolicy.Name()]), broker.String(prop.GregorGroupStartPolicy))
+	retention := setting{groupKey: prop.GregorOffsetsRetentionMaxMinutes, broker: prop.GregorOffsetsRetentionMaxMinutes}
+	return groupcoord.Policy{StartsLikeKafka: start == "kafka", MaxRetentionMs: int64(retention.of(own, broker)) * 60_000}
 }
 
 // LogEnds asks the leaders of partitions for their log ends, and for the records in the backlogs of share groups.
@@ -154,6 +155,7 @@ func (g *Groups) Apply(d *image.Delta, img *image.Image) {
 			g.TopicsChanged(names, created)
 		}
 		for _, t := range changed.Deleted {
+			g.starts.forget(t)
 			gone = append(gone, groupcoord.DeletedTopic{Name: t.Name, ID: t.ID, CanReturn: img.Deleted(t.ID) != nil || img.Returned(t.ID) != nil})
 		}
 		for _, c := range changed.Changed {
@@ -180,7 +182,6 @@ func GroupConfig(v *configs.Values) groupcoord.Config {
 	c.OffsetsCompression = v.Int(prop.OffsetsTopicCompressionCodec)
 	c.OffsetMetadataMaxBytes = v.Int(prop.OffsetMetadataMaxBytes)
 	c.OffsetsRetention = int64(v.Int(prop.OffsetsRetentionMinutes)) * 60_000
-	c.KeepsOverdueOffsets = !v.IsSet(prop.OffsetsRetentionMinutes)
 	c.OffsetsRetentionCheck = v.Long(prop.OffsetsRetentionCheckIntervalMs)
 	c.OffsetsLoadBufferBytes = v.Int(prop.OffsetsLoadBufferSize)
 	c.OffsetsCommitTimeout = v.Int(prop.OffsetsCommitTimeoutMs)

@@ -16,6 +16,8 @@ import (
 // others contains a value for every configuration key of groups and committed offsets. Each value
 // differs from the key's default.
 var others = map[string]string{
+	"gregor.group.start.policy":                    "kafka",
+	"gregor.offsets.retention.max.minutes":         "1",
 	"group.consumer.assignment.interval.ms":        "1234",
 	"group.consumer.assignors":                     "range",
 	"group.consumer.heartbeat.interval.ms":         "6000",
@@ -130,7 +132,7 @@ func ofGroups(name string) bool {
 	if rest, ofShare := strings.CutPrefix(strings.TrimPrefix(name, "group."), "share."); ofShare && !ofMembers(rest) {
 		return false // other components read these keys: the leaders of partitions and the share coordinator
 	}
-	for _, head := range []string{"group.", "consumer.", "share.", "streams.", "offsets.", "offset.", "gregor.group."} {
+	for _, head := range []string{"group.", "consumer.", "share.", "streams.", "offsets.", "offset.", "gregor.group.", "gregor.offsets."} {
 		if strings.HasPrefix(name, head) {
 			return true
 		}
@@ -176,7 +178,7 @@ func configWith(t *testing.T, key, value, group string) string {
 	on := consumerProtocolConfigured(v)
 	topic := forward.SpecOf(v, ids.OffsetsTopic)
 	return fmt.Sprintf("%+v %+v %v %+v %+v %+v %+v %+v %+v", cfg, topic, on, s.of(group), s.of("low"), s.of("high"), share.of(group), share.of("low"), share.of("high")) +
-		fmt.Sprint(streams(group), streams("low"), streams("high"))
+		fmt.Sprint(streams(group), streams("low"), streams("high"), Broker{Config: w.live(v), Image: w.replicas.Image}.policy(group))
 }
 
 // unreadShare are keys of the share-state coordinator that describe Kafka's own threads and

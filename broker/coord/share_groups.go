@@ -100,7 +100,6 @@ func (g shareGroups) settings(group string) sharegroup.Settings {
 func (g shareGroups) coordinatorSettings(group string) modern.Settings {
 	out, ofLeaders := settings{g.Config, g.Image, shareSettings}.of(group), g.settings(group)
 	out.HasQueueOptions, out.HasLongJobs = ofLeaders.HasOptions(), ofLeaders.JobMs > 0
-	out.HasOffsetReset = g.own(group)[prop.ShareAutoOffsetReset.Name()] != ""
 	return out
 }
 

@@ -288,6 +288,7 @@ func (w *world) visible(topic string, partition int32) (values []string) {
 			it, _ := v.Iterate(1 << 20)
 			for r := (batch.Record{}); it.Next(&r); {
 				switch t, _ := batch.ControlTypeOf(r.Key); {
+				case !v.IsTransactional(): // a coordinator's own record
 				case !v.IsControl():
 					pending[v.ProducerID()] = append(pending[v.ProducerID()], string(r.Value))
 				case t == batch.ControlCommit:

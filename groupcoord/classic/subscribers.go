@@ -7,7 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/groupcoord/baseline"
+	"github.com/gregorbroker/gregor/groupcoord/modern"
+	"github.com/gregorbroker/gregor/groupcoord/starts"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -15,48 +16,51 @@ import (
 func (g *Group) SubscribedTopics() []string { return g.topics }
 
 // Subscribers yields the members. It is nil unless they are consumers.
-func (g *Group) Subscribers() iter.Seq[baseline.Member] {
+func (g *Group) Subscribers() iter.Seq[starts.Member] {
 	if g.protocolType != consumerType || g.protocol == nil {
 		return nil
 	}
-	return func(yield func(baseline.Member) bool) {
+	return func(yield func(starts.Member) bool) {
 		for m := g.members.first; m != nil; m = m.next {
 			topics := func() []string {
 				all := map[string]struct{}{}
 				subscribedTopics(m.metadata(*g.protocol), all)
 				return slices.Collect(maps.Keys(all))
 			}
-			if !yield(baseline.Member{JoinedAt: m.joinedAt, Topics: topics}) {
+			if !yield(starts.Member{JoinedAt: m.joinedAt, Topics: topics}) {
 				return
 			}
 		}
 	}
 }
 
-// AssignedSince reports whether a consumer owns one of the partitions, and the group's state has changed since a time in ms.
-func (g *Group) AssignedSince(partitions map[ids.TopicPartition]bool, since int64) bool {
-	if g.protocolType != consumerType || g.stateSince < since {
-		return false
+// ChangedSince reports whether the group's state has changed since a time in ms.
+func (g *Group) ChangedSince(ms int64) bool { return g.stateSince >= ms }
+
+// Assignments returns a function that returns the generation if a consumer owns a partition, and otherwise 0. Its first
+// call decodes the assignments of all members.
+func (g *Group) Assignments() func(modern.Topic, int32) int32 {
+	var generations map[ids.TopicPartition]int32
+	return func(t modern.Topic, partition int32) int32 {
+		if generations == nil {
+			generations = g.ownedPartitions()
+		}
+		return generations[ids.TopicPartition{Topic: t.Name, Partition: partition}]
 	}
-	for m := g.members.first; m != nil; m = m.next {
+}
+
+func (g *Group) ownedPartitions() map[ids.TopicPartition]int32 {
+	owned := map[ids.TopicPartition]int32{}
+	for m := g.members.first; m != nil && g.protocolType == consumerType; m = m.next {
 		var a kmsg.ConsumerMemberAssignment
 		if a.ReadFrom(m.Assignment) != nil {
 			continue
 		}
 		for _, t := range a.Topics {
-			if slices.ContainsFunc(t.Partitions, func(p int32) bool { return partitions[ids.TopicPartition{Topic: t.Topic, Partition: p}] }) {
-				return true
+			for _, p := range t.Partitions {
+				owned[ids.TopicPartition{Topic: t.Topic, Partition: p}] = g.generation
 			}
 		}
 	}
-	return false
-}
-
-// TopicCount returns the number of topics that a joining consumer subscribes to, and 0 for other members.
-func TopicCount(req *kmsg.JoinGroupRequest) int {
-	topics := map[string]struct{}{}
-	if req.ProtocolType == consumerType && len(req.Protocols) > 0 {
-		subscribedTopics(req.Protocols[0].Metadata, topics)
-	}
-	return len(topics)
+	return owned
 }

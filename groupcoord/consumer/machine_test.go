@@ -31,8 +31,9 @@ func (w *testImage) TopicByID(id ids.TopicID) (modern.Topic, bool) {
 	}
 	return modern.Topic{}, false
 }
-func (w *testImage) Racks(string, int32) []string { return nil }
-func (w *testImage) Version() int64               { return w.version }
+func (w *testImage) Racks(string, int32) []string          { return nil }
+func (w *testImage) PartitionsAt(string, ids.Offset) int32 { panic("not used") }
+func (w *testImage) Version() int64                        { return w.version }
 func (w *testImage) Names(f func(string) bool) {
 	for _, name := range slices.Sorted(maps.Keys(w.topics)) {
 		if !f(name) {

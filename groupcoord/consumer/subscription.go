@@ -5,8 +5,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/gregorbroker/gregor/groupcoord/baseline"
 	"github.com/gregorbroker/gregor/groupcoord/modern"
+	"github.com/gregorbroker/gregor/groupcoord/starts"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -34,17 +34,30 @@ func (g *Group) SubscribedTopics() []string {
 }
 
 // Subscribers yields the members.
-func (g *Group) Subscribers() iter.Seq[baseline.Member] {
-	return func(yield func(baseline.Member) bool) {
+func (g *Group) Subscribers() iter.Seq[starts.Member] {
+	return func(yield func(starts.Member) bool) {
 		for _, m := range g.List {
 			topics := func() []string {
 				s := g.subscriptionOf(&m.MemberMetadata)
 				return slices.Concat(s.named.Names(), s.matched.Names())
 			}
-			if !yield(baseline.Member{JoinedAt: m.joinedAt, Topics: topics}) {
+			if !yield(starts.Member{JoinedAt: m.joinedAt, Topics: topics}) {
 				return
 			}
 		}
+	}
+}
+
+// Assignments returns a function that returns the epoch since which a partition's owner has it, and 0 if it has no owner.
+func (g *Group) Assignments() func(modern.Topic, int32) int32 {
+	return func(t modern.Topic, partition int32) int32 {
+		m := g.owner(t.ID, partition)
+		if m == nil {
+			return 0
+		}
+		assigned, _ := m.Assigned.epoch(t.ID, partition)
+		revoking, _ := m.Revoking.epoch(t.ID, partition)
+		return max(assigned, revoking)
 	}
 }
 

@@ -1,6 +1,7 @@
 package modern
 
 import (
+	"iter"
 	"maps"
 	"slices"
 )
@@ -28,6 +29,9 @@ func (x *GroupIndex[K]) Remove(key K, group string) {
 		delete(x.groups, key)
 	}
 }
+
+// Keys yields the keys that have groups, in any order.
+func (x *GroupIndex[K]) Keys() iter.Seq[K] { return maps.Keys(x.groups) }
 
 // Of returns the ids of the groups of any of the keys, in order.
 func (x *GroupIndex[K]) Of(keys ...K) []string {

@@ -10,7 +10,6 @@ type Settings struct {
 	// HasQueueOptions is true for a share group with one of gregor's options.
 	HasQueueOptions bool
 	HasLongJobs     bool // gregor.share.job.timeout.ms is set
-	HasOffsetReset  bool // share.auto.offset.reset is set
 }
 
 // EarliestAssignment returns when the next target assignment of a group may be computed. assignedAt is

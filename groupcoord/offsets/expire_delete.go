@@ -43,7 +43,7 @@ func (s *Store) has(p offsetKey) bool {
 // DeleteAll returns the tombstones of all offsets of the group, including the kept ones.
 func (s *Store) DeleteAll(group string) []runtime.Record {
 	out := s.kept.deleteGroup(group)
-	for _, topic := range s.topicsOf(group) {
+	for _, topic := range s.TopicsOf(group) {
 		for _, n := range s.groups[group][topic].sorted() {
 			out = append(out, tombstone(offsetKey{group, topic, n}))
 		}
@@ -87,7 +87,7 @@ type Overdue struct {
 // if the group has no other offsets, neither committed nor pending.
 func (s *Store) Expired(group string, a Expiration, now int64) (out []runtime.Record, all bool) {
 	all = s.openByGroup[group] == 0
-	for _, topic := range s.topicsOf(group) {
+	for _, topic := range s.TopicsOf(group) {
 		since, unread := a.UnreadSince(topic)
 		if !unread {
 			all = false

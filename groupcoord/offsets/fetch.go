@@ -37,7 +37,7 @@ func (s *Store) Fetch(req *kmsg.OffsetFetchRequestGroup, exists, stable bool) km
 
 func (s *Store) fetchAll(group string, stable bool) []kmsg.OffsetFetchResponseGroupTopic {
 	out := make([]kmsg.OffsetFetchResponseGroupTopic, 0, len(s.groups[group]))
-	for _, topic := range s.topicsOf(group) {
+	for _, topic := range s.TopicsOf(group) {
 		parts := s.groups[group][topic]
 		r := kmsg.NewOffsetFetchResponseGroupTopic()
 		r.Topic = topic

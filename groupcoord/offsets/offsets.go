@@ -138,8 +138,8 @@ func (s *Store) remove(p offsetKey) {
 // unstable reports whether an open transaction has a pending offset for the key.
 func (s *Store) unstable(p offsetKey) bool { return len(s.openProducers[p]) > 0 }
 
-// topicsOf returns the names of the group's topics in order.
-func (s *Store) topicsOf(group string) []string {
+// TopicsOf returns the names of the group's topics in order.
+func (s *Store) TopicsOf(group string) []string {
 	return slices.Sorted(maps.Keys(s.groups[group]))
 }
 

@@ -58,9 +58,11 @@ func newKey(key int16) Record {
 	case 10003:
 		return new(GroupAmendmentKey)
 	case 10004:
-		return new(TopicBaselineKey)
+		return new(NewPartitionsKey)
 	case 10005:
 		return new(OldestMemberKey)
+	case 10006:
+		return new(GrowthCheckedKey)
 	}
 	return nil
 }
@@ -121,9 +123,11 @@ func newValue(key int16) Record {
 	case 10003:
 		return new(GroupAmendmentValue)
 	case 10004:
-		return new(TopicBaselineValue)
+		return new(NewPartitionsValue)
 	case 10005:
 		return new(OldestMemberValue)
+	case 10006:
+		return new(GrowthCheckedValue)
 	}
 	return nil
 }

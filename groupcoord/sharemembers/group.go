@@ -1,11 +1,13 @@
 package sharemembers
 
 import (
+	"iter"
 	"maps"
 	"slices"
 
 	"github.com/gregorbroker/gregor/groupcoord/assignor"
 	"github.com/gregorbroker/gregor/groupcoord/modern"
+	"github.com/gregorbroker/gregor/groupcoord/starts"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -45,8 +47,9 @@ type Member struct {
 	modern.Member
 	Metadata
 	MemberState
-	unheard bool // the member has sent no heartbeat since the group was loaded
-	absent  bool // assignments leave the member out, and it keeps its last one; see absent.go
+	joinedAt ids.Offset // the version of the metadata image when the member joined; 0: unknown
+	unheard  bool       // the member has sent no heartbeat since the group was loaded
+	absent   bool       // assignments leave the member out, and it keeps its last one; see absent.go
 
 	lent       []ids.TopicIDPartition // in addition to Assigned, the oldest first; see lend.go
 	lentUnsent bool
@@ -65,6 +68,25 @@ func (g *Group) Subscribed(topic string) bool { return g.names[topic] > 0 }
 
 // SubscribedTopics returns the topics that the members subscribe to, in order.
 func (g *Group) SubscribedTopics() []string { return slices.Sorted(maps.Keys(g.names)) }
+
+// Subscribers yields the members.
+func (g *Group) Subscribers() iter.Seq[starts.Member] {
+	return func(yield func(starts.Member) bool) {
+		for _, m := range g.List {
+			if !yield(starts.Member{JoinedAt: m.joinedAt, Topics: m.Topics.Names}) {
+				return
+			}
+		}
+	}
+}
+
+// MemberWritten must be called after this coordinator has written and replayed a member's metadata. `at` is the version of
+// the current metadata image. A member without an epoch has just joined.
+func (gs *Groups) MemberWritten(group, member string, at ids.Offset) {
+	if m := gs.Get(group).Member(member); m.Epoch == modern.EpochJoin {
+		m.joinedAt = at
+	}
+}
 
 func (g *Group) wantedOverlap() assignor.Overlap {
 	return assignor.Overlap(g.Settings().HasQueueOptions)

@@ -4,9 +4,9 @@ import (
 	"slices"
 
 	"github.com/gregorbroker/gregor/groupcoord/assignor"
-	"github.com/gregorbroker/gregor/groupcoord/baseline"
 	"github.com/gregorbroker/gregor/groupcoord/modern"
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
+	"github.com/gregorbroker/gregor/groupcoord/starts"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -19,11 +19,13 @@ type Config struct {
 	RebalanceInterval int32
 	// Settings returns the current settings of a group.
 	Settings func(group string) modern.Settings
-	// Baselines say which partitions are new to a group. It may be nil.
-	Baselines *baseline.Table
-	// Queue returns the current settings of a group that queues.go needs. If it is nil, no group is a queue.
-	Queue func(group string) Queue
-	// IsClosed reports whether a mirror or a restore still writes a topic and its offsets. Queues need it, and Baselines.
+	// NewIn returns the partitions of a topic that are new to a group, in order. It may be nil.
+	NewIn func(group string, t modern.Topic, image modern.Image) []int32
+	// Starts has the names of the topics of queues.
+	Starts *starts.Table
+	// IsQueue reports whether a group is a queue. If it is nil, none is.
+	IsQueue func(group string) bool
+	// IsClosed reports whether a mirror or a restore still writes a topic and its offsets. Queues need it, NewIn and Starts.
 	IsClosed func(topic string) bool
 }
 

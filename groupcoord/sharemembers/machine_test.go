@@ -32,9 +32,10 @@ func (w *testImage) TopicByID(id ids.TopicID) (modern.Topic, bool) {
 	}
 	return modern.Topic{}, false
 }
-func (w *testImage) Racks(string, int32) []string { return nil }
-func (w *testImage) Names(func(string) bool)      {}
-func (w *testImage) Version() int64               { return w.version }
+func (w *testImage) Racks(string, int32) []string          { return nil }
+func (w *testImage) Names(func(string) bool)               {}
+func (w *testImage) PartitionsAt(string, ids.Offset) int32 { panic("not used") }
+func (w *testImage) Version() int64                        { return w.version }
 
 func testConfig() Config {
 	return Config{MaxSize: 8, RebalanceInterval: 500, Settings: func(string) modern.Settings {

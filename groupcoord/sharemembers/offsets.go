@@ -89,7 +89,7 @@ func (gs *Groups) DeleteOffsets(req *kmsg.DeleteShareGroupOffsetsRequest, ctx mo
 			r.ErrorMessage = &unknownPartition
 		}
 		if g.IsQueue() { // it may wait for the topic to be created again
-			if tombstone := gs.cfg.Baselines.DeleteTopic(g.ID, topic.Topic); len(tombstone) > 0 {
+			if tombstone := gs.cfg.Starts.DeleteTopic(g.ID, topic.Topic); len(tombstone) > 0 {
 				forgotten = append(forgotten, tombstone...)
 				r.ErrorCode, r.ErrorMessage = 0, nil
 			}

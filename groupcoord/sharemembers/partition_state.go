@@ -189,27 +189,31 @@ func (c *change) initializeStates(to goal, fromStart []ids.TopicIDPartition) {
 		return
 	}
 	offsets := make([]ids.Offset, len(fromStart))
-	for _, tp := range missing {
-		offsets = append(offsets, c.firstOffset(tp))
-	}
+	byTopic(missing, func(id ids.TopicID, partitions []int32) {
+		offsets = append(offsets, c.firstOffsets(id, partitions)...)
+	})
 	c.beginInitialization(&Initialization{Group: c.g.ID, Epoch: to.groupEpoch, Partitions: slices.Concat(fromStart, missing), Offsets: offsets})
 }
 
-// firstOffset returns the start offset for a partition without a state. A partition that was added to
+// firstOffsets returns the start offsets for partitions without a state. A partition that was added to
 // a topic of the group starts at its beginning, because all its records are newer than the subscription
-// (KAFKA-20742). So does a new topic, unless the group has a setting for it.
-func (c *change) firstOffset(tp ids.TopicIDPartition) ids.Offset {
+// (KAFKA-20742). So does each partition that is new to the group.
+func (c *change) firstOffsets(id ids.TopicID, partitions []int32) []ids.Offset {
 	s := &c.g.states
-	_, reads := s.initialized[tp.Topic]
-	_, begins := s.initializing[tp.Topic]
-	if reads || begins && !s.initializing.has(tp.Topic, tp.Partition) {
-		return 0
+	_, reads := s.initialized[id]
+	_, begins := s.initializing[id]
+	var fresh []int32
+	if t, _ := c.ctx.Image.TopicByID(id); c.gs.cfg.NewIn != nil {
+		fresh = c.gs.cfg.NewIn(c.g.ID, t, c.ctx.Image)
 	}
-	t, _ := c.ctx.Image.TopicByID(tp.Topic)
-	if b := c.g.groups.cfg.Baselines; b != nil && !c.g.Settings().HasOffsetReset && b.IsNew(c.g.ID, t, tp.Partition) {
-		return 0
+	offsets := make([]ids.Offset, len(partitions))
+	for i, p := range partitions {
+		_, isNew := slices.BinarySearch(fresh, p)
+		if isAdded := reads || begins && !s.initializing.has(id, p); !isAdded && !isNew {
+			offsets[i] = ids.NoOffset
+		}
 	}
-	return ids.NoOffset
+	return offsets
 }
 
 // IsInitialized reports whether the group has a start offset in a partition.

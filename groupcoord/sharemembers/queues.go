@@ -10,24 +10,10 @@ import (
 
 // A queue needs the states of its partitions also without members, because only a partition with a state has a lag and
 // keeps its jobs. So the coordinator creates the states of added partitions, and of topics that are created again. The
-// queue's baselines have the names of its deleted topics.
-
-// Queue is what the settings of a group say about partitions that no member subscribes to.
-type Queue struct {
-	Exists bool // the group is a queue
-	// SkipsRecords means that share.auto.offset.reset may start a topic after its first record. A member must then start it.
-	SkipsRecords bool
-}
-
-func (g *Group) queue() Queue {
-	if g.groups.cfg.Queue == nil {
-		return Queue{}
-	}
-	return g.groups.cfg.Queue(g.ID)
-}
+// queue's records of new partitions have the names of its deleted topics.
 
 // IsQueue reports whether the group is a queue.
-func (g *Group) IsQueue() bool { return g.queue().Exists }
+func (g *Group) IsQueue() bool { return g.groups.cfg.IsQueue != nil && g.groups.cfg.IsQueue(g.ID) }
 
 // Queues returns the groups that are queues, in order.
 func (gs *Groups) Queues() (out []*Group) {
@@ -70,7 +56,7 @@ func (g *Group) StartedTopics(image modern.Image) (names []string) {
 
 // queueTopics returns the names of a queue's topics in order, also of deleted ones.
 func (g *Group) queueTopics(image modern.Image) []string {
-	names := append(g.StartedTopics(image), g.groups.cfg.Baselines.Topics(g.ID)...)
+	names := append(g.StartedTopics(image), g.groups.cfg.Starts.Topics(g.ID)...)
 	slices.Sort(names)
 	return slices.Compact(names)
 }
@@ -91,21 +77,23 @@ func (gs *Groups) wakeQueues(names []string, ctx modern.DecisionContext) {
 
 // unstarted returns the partitions that a queue must start at their first record.
 func (g *Group) unstarted(image modern.Image) []ids.TopicIDPartition {
-	queue, cfg := g.queue(), &g.groups.cfg
-	if !queue.Exists {
+	if !g.IsQueue() {
 		return nil
 	}
+	cfg := &g.groups.cfg
 	var out []ids.TopicIDPartition
 	for _, name := range g.queueTopics(image) {
 		t, exists := image.Topic(name)
 		_, isDeleting := g.states.deleting[t.ID]
 		isStarted := g.HasStatesIn(t.ID)
-		if !exists || isDeleting || cfg.IsClosed(name) || !isStarted && (queue.SkipsRecords || t.CreatedAt == ids.NoOffset) {
+		if !exists || isDeleting || cfg.IsClosed(name) || !isStarted && t.CreatedAt == ids.NoOffset {
 			continue
 		}
+		fresh := cfg.NewIn(g.ID, t, image)
 		for _, tp := range g.states.missing([]modern.Topic{t}) {
+			_, isNew := slices.BinarySearch(fresh, tp.Partition)
 			// An old partition that is initializing belongs to a failed request, which has chosen another offset.
-			if cfg.Baselines.IsNew(g.ID, t, tp.Partition) || isStarted && !g.states.initializing.has(t.ID, tp.Partition) {
+			if isNew || isStarted && !g.states.initializing.has(t.ID, tp.Partition) {
 				out = append(out, tp)
 			}
 		}

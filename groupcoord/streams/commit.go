@@ -1,10 +1,12 @@
 package streams
 
 import (
+	"iter"
 	"maps"
 	"slices"
 
 	"github.com/gregorbroker/gregor/groupcoord/offsets"
+	"github.com/gregorbroker/gregor/groupcoord/starts"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
@@ -73,6 +75,11 @@ func (g *Group) SubscribedTopics() []string {
 		return nil
 	}
 	return slices.Sorted(maps.Keys(g.topology.readBy))
+}
+
+// Subscribers yields one member for all, because they have the same topology. The time of its join is unknown.
+func (g *Group) Subscribers() iter.Seq[starts.Member] {
+	return slices.Values([]starts.Member{{Topics: g.SubscribedTopics}})
 }
 
 // Retention returns the rule by which the group's offsets expire.

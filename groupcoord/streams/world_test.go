@@ -26,9 +26,10 @@ func (i image) Topic(name string) (modern.Topic, bool) {
 func (i image) TopicByID(id ids.TopicID) (modern.Topic, bool) {
 	return i.Topic(strings.TrimRight(string(id[:]), "\x00"))
 }
-func (image) Racks(string, int32) []string { return nil }
-func (image) Names(func(string) bool)      {}
-func (image) Version() int64               { return 1 }
+func (image) Racks(string, int32) []string          { return nil }
+func (image) Names(func(string) bool)               {}
+func (image) PartitionsAt(string, ids.Offset) int32 { panic("not used") }
+func (image) Version() int64                        { return 1 }
 
 // world is the group "g" with its log, its clock and its topics. Subtopology 0 is stateless, and 1 is stateful.
 type world struct {

@@ -12,7 +12,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
-// Ends returns the high watermarks of partitions. If a high watermark is not known, the result does
+// Ends returns the high watermarks of partitions, or their first offsets. If an offset is not known, the result does
 // not contain the partition.
 type Ends func([]ids.TopicPartition) map[ids.TopicPartition]ids.Offset
 
@@ -106,10 +106,10 @@ func sum(by map[string]int) (n float64) {
 // Lag returns the committed offsets and the lag of groups. The metrics in records have the names that
 // kafka_exporter uses. A partition has no lag metric if its high watermark is not known.
 // It shows at most maxEmpty groups without members.
-func Lag(maxEmpty int, all func(func(groupcoord.GroupInfo)), ends Ends, ages Ages) Source {
+func Lag(maxEmpty int, all func(func(groupcoord.GroupInfo)), starts, ends Ends, ages Ages) Source {
 	return func(p *Page) {
 		each := limitEmptyGroups(p, maxEmpty, all)
-		known := lags{sums: map[string]ids.Offset{}, incomplete: map[string]bool{}}
+		known := lags{sums: map[string]ids.Offset{}, gaps: map[string]ids.Offset{}, incomplete: map[string]bool{}}
 		known.ends = ends.ofAll(p, func(add func(ids.TopicPartition)) {
 			each(func(g groupcoord.GroupInfo) {
 				for _, o := range g.Offsets {
@@ -120,6 +120,7 @@ func Lag(maxEmpty int, all func(func(groupcoord.GroupInfo)), ends Ends, ages Age
 		if p.ended() {
 			return
 		}
+		known.starts = once(p, "starts of groups", func() map[ids.TopicPartition]ids.Offset { return known.askForStarts(each, starts) })
 		// Groups commit while the leaders are asked. So a group's age belongs to the offset that it had before.
 		known.ages = once(p, "ages of groups", func() map[groupPartition]int64 { return known.askForAges(p, each, ages) })
 		each(func(g groupcoord.GroupInfo) {
@@ -182,11 +183,24 @@ type groupPartition struct {
 
 // lags has what the leaders have answered for one request.
 type lags struct {
-	ends       map[ids.TopicPartition]ids.Offset
-	ages       map[groupPartition]int64
-	sums       map[string]ids.Offset // by topic; empty between two groups
-	incomplete map[string]bool       // topics with a partition whose lag is not known; empty between two groups
-	missing    int                   // committed offsets without an age
+	starts, ends map[ids.TopicPartition]ids.Offset
+	ages         map[groupPartition]int64
+	sums, gaps   map[string]ids.Offset // by topic; empty between two groups
+	incomplete   map[string]bool       // topics with a partition whose lag is not known; empty between two groups
+	missing      int                   // committed offsets without an age
+}
+
+// askForStarts returns the first offsets of the partitions that a group has not read to the end.
+func (l *lags) askForStarts(each func(func(groupcoord.GroupInfo)), starts Ends) map[ids.TopicPartition]ids.Offset {
+	wanted := map[ids.TopicPartition]bool{}
+	each(func(g groupcoord.GroupInfo) {
+		for _, o := range g.Offsets {
+			if tp := positionOf(o).TopicPartition; o.Offset < l.ends[tp] {
+				wanted[tp] = true
+			}
+		}
+	})
+	return starts(slices.Collect(maps.Keys(wanted)))
 }
 
 // askForAges returns the ages for the groups that have not read their partitions to the end.
@@ -220,6 +234,9 @@ func (l *lags) add(p *Page, g *groupcoord.GroupInfo) {
 		lag, ms := max(0, end-o.Offset), int64(0)
 		p.Own("kafka_consumergroup_lag", "Records between a group's committed offset and the high watermark.", float64(lag), labels...)
 		l.sums[o.Topic] += lag
+		if o.Offset >= 0 {
+			l.gaps[o.Topic] += max(0, l.starts[tp]-o.Offset)
+		}
 		if lag > 0 {
 			if ms, ok = l.ages[groupPartition{g.Group, tp}]; !ok {
 				l.missing++
@@ -231,8 +248,10 @@ func (l *lags) add(p *Page, g *groupcoord.GroupInfo) {
 	for _, o := range g.Offsets {
 		if lag, ok := l.sums[o.Topic]; ok && !l.incomplete[o.Topic] {
 			p.Own("kafka_consumergroup_lag_sum", "Lag of a group over the partitions of a topic. The series is missing while the lag of one of them is not known.", float64(lag), group, Label{"topic", o.Topic})
+			p.Own("gregor_consumergroup_deleted_records", "Offsets between a group's committed offsets and the first stored records of a topic. The group continues after this gap.", float64(l.gaps[o.Topic]), group, Label{"topic", o.Topic})
 		}
 		delete(l.sums, o.Topic)
+		delete(l.gaps, o.Topic)
 		delete(l.incomplete, o.Topic)
 	}
 }

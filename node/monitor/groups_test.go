@@ -32,6 +32,8 @@ func page(t *testing.T, sources ...Source) string {
 
 func noAges([]extensions.Position) map[extensions.Position]int64 { return nil }
 
+func noStarts([]ids.TopicPartition) map[ids.TopicPartition]ids.Offset { return nil }
+
 func TestLagOfGroups(t *testing.T) {
 	each := func(f func(groupcoord.GroupInfo)) {
 		f(groupcoord.GroupInfo{Group: "g", Members: 2, Offsets: []groupcoord.GroupOffset{
@@ -44,13 +46,20 @@ func TestLagOfGroups(t *testing.T) {
 		}
 		return map[ids.TopicPartition]ids.Offset{{Topic: "t"}: 10, {Topic: "t", Partition: 1}: 11}
 	}
-	got := page(t, Lag(1<<30, each, ends, noAges))
+	starts := func(list []ids.TopicPartition) map[ids.TopicPartition]ids.Offset {
+		if len(list) != 1 {
+			t.Errorf("asked for the starts of %v", list)
+		}
+		return map[ids.TopicPartition]ids.Offset{{Topic: "t"}: 9}
+	}
+	got := page(t, Lag(1<<30, each, starts, ends, noAges))
 	for _, want := range []string{
 		`kafka_consumergroup_lag{consumergroup="g",partition="0",topic="t"} 3`,
 		`kafka_consumergroup_lag{consumergroup="g",partition="1",topic="t"} 0`, // the log was truncated below the committed offset
 		`kafka_consumergroup_lag_sum{consumergroup="g",topic="t"} 3`,
 		`kafka_consumergroup_current_offset{consumergroup="g",partition="0",topic="far"} 1`,
 		`gregor_consumergroup_lag_seconds{consumergroup="g",partition="1",topic="t"} 0`,
+		`gregor_consumergroup_deleted_records{consumergroup="g",topic="t"} 2`,
 		`gregor_consumergroup_lag_seconds_missing 2`,
 		`kafka_consumergroup_members{consumergroup="g"} 2`,
 	} {
@@ -70,7 +79,7 @@ func TestAGroupsNameThatIsNoText(t *testing.T) {
 		for _, name := range []string{"\xff\xfe-g", "ü\ufffd\n\"", "\xff\xfd-g", "last"} {
 			f(groupcoord.GroupInfo{Group: name, Members: 1, Offsets: []groupcoord.GroupOffset{{Topic: "t", Offset: 1}}})
 		}
-	}, func([]ids.TopicPartition) map[ids.TopicPartition]ids.Offset {
+	}, noStarts, func([]ids.TopicPartition) map[ids.TopicPartition]ids.Offset {
 		return map[ids.TopicPartition]ids.Offset{{Topic: "t"}: 3}
 	}, noAges))
 	for _, want := range []string{`\\xff\\xfe-g`, `\\xff\\xfd-g`, "ü\ufffd\\n\\\"", "last"} {
@@ -115,7 +124,7 @@ func TestSumsWithAnUnknownLagAreMissing(t *testing.T) {
 		f(groupcoord.GroupInfo{Group: "first", Offsets: []groupcoord.GroupOffset{{Topic: "t", Partition: 1}, {Topic: "t"}}})
 		f(groupcoord.GroupInfo{Group: "last", Offsets: []groupcoord.GroupOffset{{Topic: "t"}, {Topic: "t", Partition: 1}}})
 		f(groupcoord.GroupInfo{Group: "known", Offsets: []groupcoord.GroupOffset{{Topic: "t"}}})
-	}, func([]ids.TopicPartition) map[ids.TopicPartition]ids.Offset {
+	}, noStarts, func([]ids.TopicPartition) map[ids.TopicPartition]ids.Offset {
 		return map[ids.TopicPartition]ids.Offset{{Topic: "t"}: 3}
 	}, noAges)
 	for name, got := range map[string]string{

@@ -55,7 +55,7 @@ func manyGroups(groups int, asked *atomic.Int32) Source {
 		for i := range groups {
 			f(groupcoord.GroupInfo{Group: prefix + strconv.Itoa(i), Offsets: []groupcoord.GroupOffset{{Topic: "t"}, {Topic: "t", Partition: 1}, {Topic: "u"}}})
 		}
-	}, func(list []ids.TopicPartition) map[ids.TopicPartition]ids.Offset {
+	}, noStarts, func(list []ids.TopicPartition) map[ids.TopicPartition]ids.Offset {
 		asked.Add(1)
 		return map[ids.TopicPartition]ids.Offset{list[0]: 1, list[1]: 2, list[2]: 3}
 	}, noAges)

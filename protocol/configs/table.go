@@ -133,10 +133,13 @@ var topicSynonyms = map[string]string{
 }
 
 // groupOnly are Kafka's group keys without a broker key. For its other group keys, the broker key is group.<key>.
-// gregor's own group keys have none.
+// Of gregor's own group keys, only those in sameGroupKeys have one.
 var groupOnly = map[string]bool{"share.auto.offset.reset": true, "share.isolation.level": true,
 	"share.renew.acknowledge.enable": true, "errors.deadletterqueue.topic.name": true, "errors.deadletterqueue.copy.record.enable": true,
 	"streams.assignor.name": true}
+
+// sameGroupKeys are the group keys whose broker key has the same name.
+var sameGroupKeys = map[string]bool{"gregor.group.start.policy": true, "gregor.offsets.retention.max.minutes": true}
 
 func synonymsOf(kind Kind, name string) []Synonym {
 	switch kind {
@@ -150,6 +153,9 @@ func synonymsOf(kind Kind, name string) []Synonym {
 			return broker(name)
 		}
 	case Group:
+		if sameGroupKeys[name] {
+			return broker(name)
+		}
 		if !groupOnly[name] && !strings.HasPrefix(name, "gregor.") {
 			return broker("group." + name)
 		}

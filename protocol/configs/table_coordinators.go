@@ -131,7 +131,7 @@ var coordinatorsKeys = []row{
 	{"offsets.retention.check.interval.ms", Long, "600000", atLeast(1), High, ReadOnly, acts,
 		"Time, in ms, between two searches for expired offsets."},
 	{"offsets.retention.minutes", Int, "10080", atLeast(1), High, ReadOnly, acts,
-		"Time, in minutes, for which an offset is kept after its group stops reading the topic, or after a later commit. If the key is not set, the offset is then kept until the start of the log has passed it."},
+		"Time, in minutes, for which an offset is kept after its group stops reading the topic, or after a later commit. A group without members keeps it up to gregor.offsets.retention.max.minutes."},
 	{"offsets.topic.compression.codec", Int, "0", nil, High, ReadOnly, acts,
 		"Codec of the batches in __consumer_offsets: 0 none, 1 gzip, 2 snappy, 3 lz4, 4 zstd."},
 	{"offsets.topic.num.partitions", Int, "50", atLeast(1), High, ReadOnly, acts,

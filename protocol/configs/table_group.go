@@ -41,6 +41,12 @@ var groupKeys = []row{
 // ownGroupKeys are the group keys that Apache Kafka does not have. They are internal, so that DescribeConfigs returns
 // them only if they are set.
 var ownGroupKeys = []row{
+	{"gregor.group.start.policy", String, "no-skip", oneOf("no-skip", "kafka"), Medium, ClusterWide, acts | internal,
+		"Where a group starts without a valid offset. no-skip: at the first stored record of a new partition, and after its next record was deleted. " +
+			"kafka: always at auto.offset.reset, and offsets expire after offsets.retention.minutes."},
+	{"gregor.offsets.retention.max.minutes", Int, "86400", atLeast(0), Medium, ClusterWide, acts | internal,
+		"Longest time, in minutes, for which a group without members keeps an offset. After offsets.retention.minutes, the offset is kept only while memory is free. " +
+			"A lower value than that key has no effect."},
 	{"gregor.share.deliver.at.enable", Boolean, "false", nil, Medium, ClusterWide, acts | internal,
 		"Deliver a record to a share group no earlier than its header gregor-deliver-at says, in ms since 1970 or as in RFC 3339."},
 	{"gregor.share.delivery.delay.ms", Int, "0", atLeast(0), Medium, ClusterWide, acts | internal,

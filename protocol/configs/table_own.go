@@ -5,6 +5,10 @@ package configs
 var ownKeys = []row{
 	{"gregor.group.rebalance.heartbeat.interval.ms", Int, "500", atLeast(0), Low, ReadOnly, acts | internal,
 		"Heartbeat interval, in ms, of consumer, share and streams groups during a rebalance. Otherwise members get 800 ms or this value, or more on a broker with very many members, unless their group's interval exceeds 5 s. 0: always the group's interval."},
+	{"gregor.group.start.policy", String, "no-skip", oneOf("no-skip", "kafka"), Medium, ClusterWide, acts | internal,
+		"Default of the group key with this name. With kafka, groups start and lose their offsets as in Apache Kafka."},
+	{"gregor.offsets.retention.max.minutes", Int, "86400", atLeast(0), Medium, ClusterWide, acts | internal,
+		"Default of the group key with this name: the longest time, in minutes, for which a group without members keeps an offset."},
 	{"gregor.share.dead.letters.timeout.ms", Long, "-1", atLeast(-1), Low, ReadOnly, acts | internal,
 		"Time, in ms, after which dead letters of a share group that cannot be written are given up; -1 for never."},
 	{"gregor.slow.connections.after.ms", Int, "30000", atLeast(1), Low, ReadOnly, acts | internal,

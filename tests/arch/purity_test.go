@@ -12,7 +12,7 @@ import (
 var pure = []string{
 	"broker/lastuse", "storage/remote/catalog", "schemas/subjects", "tools/chaos/judge", "tools/transfer/continuity", "tools/transfer/mirror/verdict.go",
 	"controller/raft", "controller/image", "controller/decide", "controller/health", "controller/authz", "controller/clustertime/agreement.go",
-	"groupcoord/classic", "groupcoord/consumer", "groupcoord/modern", "groupcoord/sharemembers", "groupcoord/streams", "groupcoord/offsets", "groupcoord/assignor", "groupcoord/txn/txnstate", "groupcoord/deliverystate", "groupcoord/claims", "groupcoord/baseline",
+	"groupcoord/classic", "groupcoord/consumer", "groupcoord/modern", "groupcoord/sharemembers", "groupcoord/streams", "groupcoord/offsets", "groupcoord/assignor", "groupcoord/txn/txnstate", "groupcoord/deliverystate", "groupcoord/claims", "groupcoord/starts",
 	"groupcoord/streams/topology", "groupcoord/streams/sticky",
 	"tools/apply/spec", "tools/apply/plan", "tools/admin/chart/release.go",
 	"sharegroup/window", "protocol/jobformat", "broker/backlog/spans.go",

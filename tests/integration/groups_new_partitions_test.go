@@ -76,6 +76,7 @@ func TestGroupReadsNewPartitionsFromTheirFirstRecord(t *testing.T) {
 				c.send("t", 0, "old")
 				cl := start()
 				c.wantFirst(cl, "t", 0, "late")
+				c.Must(cl.CommitUncommittedOffsets(c.Ctx))
 
 				c.CreateTopic("t-new", nil, []int32{3})
 				c.send("t-new", 0, "first")
@@ -102,10 +103,50 @@ func TestGroupReadsNewPartitionsFromTheirFirstRecord(t *testing.T) {
 	}
 }
 
-func TestShareGroupReadsANewTopicUnlessItHasASetting(t *testing.T) {
+// The coordinator has no replica of the partition, so it must ask the leader before the member asks for its offset.
+func TestGroupContinuesAfterItsNextRecordWasDeleted(t *testing.T) {
+	t.Parallel()
+	for name, protocol := range map[string][]kgo.Opt{"classic": nil, "consumer": {kgo.ServerSideBalancer()}} {
+		t.Run(name, func(t *testing.T) {
+			rig.Run(t, func(t *testing.T) {
+				c := startTailCluster(t)
+				brokers := c.NewClient(kgo.DefaultProduceTopic("t"))
+				c.Must(brokers.ProduceSync(c.Ctx, &kgo.Record{}, &kgo.Record{}, kgo.StringRecord("first")).FirstErr())
+				c.ConfigureGroup("kafka", "gregor.group.start.policy", "kafka")
+				admin := kadm.NewClient(brokers)
+				for _, group := range []string{"default", "kafka"} {
+					c.Await(func() error {
+						return admin.CommitAllOffsets(c.Ctx, group, kadm.Offsets{"t": {0: {Topic: "t", At: 1, LeaderEpoch: -1}}})
+					})
+				}
+				deleted, err := admin.DeleteRecords(c.Ctx, kadm.Offsets{"t": {0: {Topic: "t", At: 2}}})
+				c.Must(errors.Join(err, deleted.Error()))
+				for group, want := range map[string]string{"default": "first", "kafka": "late"} {
+					c.wantFirst(c.NewClient(append(protocol, kgo.ConsumerGroup(group), kgo.ConsumeTopics("t"),
+						kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()), kgo.DisableAutoCommit())...), "t", 0, want)
+				}
+			})
+		})
+	}
+}
+
+func TestCopyIsNotNewToASubscriber(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
 		c := startTailCluster(t)
-		c.ConfigureGroup("latest", "share.auto.offset.reset", "latest")
+		c.send("t", 0, "old")
+		cl := c.NewClient(kgo.ConsumerGroup("g"), kgo.ConsumeRegex(), kgo.ConsumeTopics("^t.*"), kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()))
+		c.wantFirst(cl, "t", 0, "late")
+		c.send("t", 0, "late")
+		c.run("copy t t-copy --execute", "")
+		c.wantFirst(cl, "t-copy", 0, "late")
+	})
+}
+
+func TestShareGroupReadsANewTopicUnlessItHasKafkasPolicy(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		c := startTailCluster(t)
+		c.ConfigureGroup("default", "share.auto.offset.reset", "latest")
+		c.ConfigureGroup("latest", "gregor.group.start.policy", "kafka")
 		for _, group := range []string{"default", "latest"} {
 			join := kmsg.NewPtrShareGroupHeartbeatRequest() // this member fetches nothing
 			join.GroupID, join.MemberID, join.SubscribedTopicNames = group, "idle", []string{"jobs"}

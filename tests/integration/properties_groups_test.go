@@ -271,7 +271,7 @@ func (b *broker) awaitTopics(n int) {
 // topics again.
 func TestOldRecordsOfGroups(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
-		file := rig.Formatted(t, "offsets.topic.num.partitions=1", "offsets.topic.compression.codec=1", "offsets.retention.minutes=1",
+		file := rig.Formatted(t, "offsets.topic.num.partitions=1", "offsets.topic.compression.codec=1", "offsets.retention.minutes=1", "gregor.offsets.retention.max.minutes=0",
 			"offsets.retention.check.interval.ms=100", "group.consumer.regex.refresh.interval.ms=10000")
 		b := &broker{rig.StartFormatted(t, file)}
 		if err := b.Create("t", 2, 1); err != nil {

@@ -22,7 +22,7 @@ import (
 // startWithCoordinator starts three brokers, of which the given one coordinates all groups. Their log is compacted at once.
 func startWithCoordinator(t *testing.T, coordinator int32) undeleteCluster {
 	c := startUndelete(t, rig.Options{Nodes: 3}, "offsets.topic.num.partitions", "1", "log.cleaner.backoff.ms", "100",
-		"offsets.retention.minutes", "10080", "offsets.retention.check.interval.ms", "1000", "group.streams.initial.rebalance.delay.ms", "0")
+		"gregor.offsets.retention.max.minutes", "0", "offsets.retention.check.interval.ms", "1000", "group.streams.initial.rebalance.delay.ms", "0")
 	c.CreateTopic(ids.OffsetsTopic,
 		map[string]string{"cleanup.policy": "compact", "segment.ms": "1", "min.cleanable.dirty.ratio": "0", "delete.retention.ms": "1"},
 		[]int32{coordinator, coordinator%3 + 1, (coordinator+1)%3 + 1})

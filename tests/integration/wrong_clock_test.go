@@ -35,7 +35,7 @@ func startClockCluster(t *testing.T, o rig.Options) *clockCluster {
 	o.Properties = rig.WithDefaults(nil, "log.retention.check.interval.ms", interval, "log.cleaner.backoff.ms", interval,
 		"offsets.retention.check.interval.ms", interval, "transaction.remove.expired.transaction.cleanup.interval.ms", interval,
 		"remote.log.manager.task.interval.ms", interval, "offsets.topic.num.partitions", "3", "transaction.state.log.num.partitions", "3",
-		"log.cleaner.dedupe.buffer.size", "2097152", "offsets.retention.minutes", "10080")
+		"log.cleaner.dedupe.buffer.size", "2097152", "gregor.offsets.retention.max.minutes", "0")
 	c := &clockCluster{tieredCluster: startTieredWith(t, o)}
 	for id := range int32(o.Nodes) {
 		c.brokers = append(c.brokers, id+1)

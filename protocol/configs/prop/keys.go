@@ -105,6 +105,7 @@ var (
 	GregorFormatScram                                    = Secret{"gregor.format.scram"}                                      // broker
 	GregorFsyncEnable                                    = Bool{"gregor.fsync.enable"}                                        // broker, topic
 	GregorGroupRebalanceHeartbeatIntervalMs              = Int{"gregor.group.rebalance.heartbeat.interval.ms"}                // broker
+	GregorGroupStartPolicy                               = String{"gregor.group.start.policy"}                                // broker, group
 	GregorHTTPAllowAnonymous                             = Bool{"gregor.http.allow.anonymous"}                                // broker
 	GregorHTTPListener                                   = String{"gregor.http.listener"}                                     // broker
 	GregorHTTPMetricsToken                               = Secret{"gregor.http.metrics.token"}                                // broker
@@ -115,6 +116,7 @@ var (
 	GregorMetricsPartitionsMax                           = Int{"gregor.metrics.partitions.max"}                               // broker
 	GregorMirrorSource                                   = String{"gregor.mirror.source"}                                     // topic
 	GregorOauthbearerRequiredClaims                      = List{"gregor.oauthbearer.required.claims"}                         // broker
+	GregorOffsetsRetentionMaxMinutes                     = Int{"gregor.offsets.retention.max.minutes"}                        // broker, group
 	GregorRegistryBrokerListenerName                     = String{"gregor.registry.broker.listener.name"}                     // broker
 	GregorRegistryHighestID                              = Int{"gregor.registry.highest.id"}                                  // broker
 	GregorRegistryListener                               = String{"gregor.registry.listener"}                                 // broker

@@ -98,7 +98,7 @@ func (g *groupOffsets) epoch(p partition) int32 {
 	return -1
 }
 
-// start returns the committed offset of a partition if the log has it, or the offset to which the log was truncated since.
+// start returns the committed offset of a partition if the log has it, or the nearest offset that a truncation or deletion has left.
 func (g *groupOffsets) start(p partition, log logOffsets) (offset int64, ok bool) {
 	offset = g.committed(p)
 	if offset >= log.start && log.isTruncatedBefore(offset) {
@@ -108,7 +108,10 @@ func (g *groupOffsets) start(p partition, log logOffsets) (offset int64, ok bool
 	switch {
 	case offset < 0:
 		return 0, false
-	case offset < log.start || offset > log.end && !g.committedOnly:
+	case offset < log.start:
+		command.Notice("%v: the records from the committed offset %d on are deleted, so the group continues at %d", p, offset, log.start)
+		return log.start, true
+	case offset > log.end && !g.committedOnly:
 		command.Notice("%v: the committed offset %d is not in the log, so the group continues at --from", p, offset)
 		return 0, false
 	}
