@@ -16,10 +16,10 @@ import (
 // know. By default, a broker that lags longer is fenced. The limit is needed because the topic may instead be deleted.
 const metadataLagMs = 10_000
 
-// beforeFetch returns the records that must be stored before an OffsetFetch that names partitions is answered.
+// beforeFetch returns the records that must be stored before an OffsetFetch is answered.
 func (n *newPartitions) beforeFetch(req *kmsg.OffsetFetchRequestGroup) (out []runtime.Record) {
 	_, g := n.sh.find(req.Group)
-	if g == nil || req.Topics == nil {
+	if g == nil {
 		return nil
 	}
 	if n.stale[req.Group] {
