@@ -41,9 +41,10 @@ func (n *newPartitions) beforeFetch(req *kmsg.OffsetFetchRequestGroup) (out []ru
 
 // startAtZero gives the offset 0 to the new partitions in an answer.
 func startAtZero(answer *kmsg.OffsetFetchResponseGroup, v *starts.View, image modern.Image) {
+	hasNoOffset := func(p kmsg.OffsetFetchResponseGroupTopicPartition) bool { return p.Offset < 0 }
 	for _, asked := range answer.Topics {
 		t, exists := image.Topic(asked.Topic)
-		if !exists {
+		if !exists || !slices.ContainsFunc(asked.Partitions, hasNoOffset) {
 			continue
 		}
 		list := v.NewIn(t)

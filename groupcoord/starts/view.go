@@ -188,6 +188,9 @@ func (v *View) Update(topics []string) (out []runtime.Record) {
 // Fetch returns the record that must be stored before an OffsetFetch gets the starts of these partitions. The start remains
 // valid during the assignment, because a client may ask again, and a monitor may ask first.
 func (v *View) Fetch(t modern.Topic, partitions []int32) []runtime.Record {
+	if !slices.ContainsFunc(partitions, func(p int32) bool { return !v.Offsets.InPartition(t, p) }) {
+		return nil // the usual request must not cost the topic's other partitions
+	}
 	e := v.current(t)
 	if len(e.New) == 0 || v.Offsets.Any() {
 		return v.store(t, e)

@@ -51,7 +51,7 @@ func TestConsumeTakesTheStartOfANewPartitionForNoCommit(t *testing.T) {
 		c.Must(c.consumeInto(&slowLines{atSecond: func() {
 			_, err := c.Admin.DeleteRecords(c.Ctx, kadm.Offsets{"t": {1: {Topic: "t", Partition: 1, At: 2}}})
 			c.Must(err)
-			c.wantCommitted("g", "t=1g t=2")
+			c.wantCommitted("g", "t=1g t=0")
 		}}, "t", "--group", "g", "--partition", "1"))
 		c.wantCommitted("g", "t=1g t=3")
 	})
