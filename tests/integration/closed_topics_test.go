@@ -405,7 +405,7 @@ const farOffset = 5_000_000_000
 
 func TestEmptyBatchesOfCopiesHaveNoAge(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
-		o := withTopicT(closingKey, "there", "retention.ms", "-1", "segment.ms", "3600000")
+		o := withTopicT(closingKey, "there", "retention.ms", "-1", "segment.ms", "3600000", "gregor.retention.from.arrival", "false")
 		o.Properties = map[string]string{"log.retention.check.interval.ms": "1000", "log.initial.task.delay.ms": "0"}
 		c := startBackedUp(t, "", o)
 		hoursAgo := func(n int64) int64 { return time.Now().UnixMilli() - n*3_600_000 }
@@ -450,7 +450,7 @@ func TestEmptyBatchesOfCopiesHaveNoAge(t *testing.T) {
 func TestClosedTopicIsTieredAndExpires(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
 		c := startTiered(t, 1)
-		c.create("t", []int32{1})
+		c.create("t", []int32{1}, "gregor.retention.from.arrival", "false")
 		c.Must(c.alter("t", "retention.ms", "-1"))
 		closeWith(&c.Rig, "t", "there")
 		old := time.Now().Add(-48 * time.Hour).UnixMilli()

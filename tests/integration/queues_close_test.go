@@ -81,7 +81,8 @@ func TestQueueCloseKeepsAnswers(t *testing.T) {
 
 // useKafkaDispatch removes the setting with which gregor share create selects gregor's dispatch.
 func (c *orderCluster) useKafkaDispatch() {
-	_, err := c.CommandAt(1, cli.ConfigCommand(), "unset", "group", c.group, orderSetting)
+	_, err := c.CommandAt(1, cli.ConfigCommand(), "unset", "group", c.group, "--execute",
+		orderSetting, "gregor.share.retry.backoff.ms", "gregor.share.queue")
 	c.Must(err)
 	c.ConfigureGroup(c.group, "share.renew.acknowledge.enable", "true") // waits until all brokers have both changes
 }

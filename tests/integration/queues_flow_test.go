@@ -210,11 +210,15 @@ func TestQueueCreationNamesWhatLosesJobs(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
 		c := startOrder(t, rig.Options{})
 		c.ConfigureGroup(c.group, orderSetting, "none") // a queue of an earlier release
-		c.CreateTopic("short", map[string]string{"retention.ms": "60000"}, []int32{1})
+		c.CreateTopic("short", map[string]string{"retention.ms": "1000", "gregor.retention.hold.ms": "60000"}, []int32{1})
+		c.CreateTopic("held", map[string]string{"retention.ms": "1000"}, []int32{1})
+		c.CreateTopic("ignoring", map[string]string{"retention.ms": "1000", "gregor.retention.hold.ignored.queues": "i"}, []int32{1})
 		c.CreateTopic("table", map[string]string{"cleanup.policy": "compact"}, []int32{1})
 		for line, want := range map[string]string{
 			"a jobs --dead-letter-topic none":                            "",
 			"workers jobs --delivery-limit 3 --isolation read_committed": "deliveries reach 3",
+			"h held ignoring --dead-letter-topic dlq.jobs --delay 2m":    "",
+			"i ignoring --dead-letter-topic dlq.jobs":                    "after 1s, because its gregor.retention.hold.ignored.queues",
 			"g jobs --scheduled":                                         "",
 			"b short --dead-letter-topic dlq.jobs --delay 2m":            "after 1m0s, before they are due",
 			"c short --dead-letter-topic dlq.jobs --scheduled":           "more than 1m0s ahead",
