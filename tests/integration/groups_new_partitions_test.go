@@ -134,10 +134,11 @@ func TestCopyIsNotNewToASubscriber(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
 		c := startTailCluster(t)
 		c.send("t", 0, "old")
-		cl := c.NewClient(kgo.ConsumerGroup("g"), kgo.ConsumeRegex(), kgo.ConsumeTopics("^t.*"), kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()))
+		cl := c.NewClient(kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"), kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()))
 		c.wantFirst(cl, "t", 0, "late")
 		c.send("t", 0, "late")
 		c.run("copy t t-copy --execute", "")
+		cl.AddConsumeTopics("t-copy") // a pattern could find the copy while it is empty, and would then read all of it
 		c.wantFirst(cl, "t-copy", 0, "late")
 	})
 }
