@@ -141,3 +141,31 @@ func TestAppendEndsAStoredArrival(t *testing.T) {
 	w.retain(hold.Set{})
 	w.wantStart(0)
 }
+
+func TestListOfAQuietLogStaysShortAndCurrent(t *testing.T) {
+	w := newDefaultTrial(t, func(c *partlog.Config) { c.SegmentMs = 1000 * dayMs })
+	for range 300 {
+		w.now += dayMs / 24
+		w.must(w.send([]byte("late"), -30*dayMs))
+		w.must(w.l.Tick(w.now))
+		if closed, err := w.l.CloseIdle(w.now, 0); !closed || err != nil {
+			t.Fatal(closed, err)
+		}
+	}
+	dir, cfg := w.l.Dir(), w.l.Config()
+	if list, err := w.fs.Stat(dir + "/" + partlog.SegmentListFile); err != nil || list.Size > 8000 {
+		t.Fatalf("the list has %d bytes: %v", list.Size, err)
+	}
+	w.must(w.set.Close(1, func(ids.TopicPartition) (ids.Offset, bool) { return 300, true }))
+	w.now += 6 * dayMs
+	w.must(w.fs.SetModTime(dir+"/00000000000000000000.log", time.UnixMilli(w.now)))
+	w.set = newSet(t, w.fs, func() int64 { return w.now })
+	var err error
+	w.l, _, err = w.set.OpenPartition(ids.TopicPartition{Topic: "t"}, ids.TopicID{1}, nil, cfg)
+	w.must(err)
+	for _, start := range []ids.Offset{0, 300} {
+		w.retain(hold.Set{})
+		w.wantStart(start)
+		w.now += 2 * dayMs
+	}
+}

@@ -201,6 +201,7 @@ func (l *Log) CloseIdle(now, idle int64) (bool, error) {
 		return false, nil
 	}
 	l.producers.release()
+	l.releaseList()
 	l.unloadAll()
 	l.inUse.Store(l.trash != nil && len(l.trash.files) > 0)
 	return true, nil

@@ -103,7 +103,6 @@ type segmentList struct {
 	version int64     // grows with each change of the listed segments
 	synced  int64     // the version at the last flush
 	last    listEntry // the latest entry of an active segment
-	saves   int       // entries of active segments since Open
 	// awaitsTick: a segment was sealed after its flush, so no flush is due that would sync its entry.
 	awaitsTick bool
 	// refilled has the entries of the holes that Open has found filled, until finishRefills has ended.
@@ -287,17 +286,39 @@ func (l *Log) appendToList(from, to int) {
 		return
 	}
 	defer file.Close()
-	if size, err := file.Size(); err != nil || size < int64(f.entries)*listEntrySize { // somebody has removed the file
+	size, err := file.Size()
+	if err != nil || size < int64(f.entries)*listEntrySize { // somebody has removed the file
 		return
+	}
+	if f.entries == 0 { // see releaseList
+		f.entries = int(size / listEntrySize)
 	}
 	if _, err := file.WriteAt(b, int64(f.entries)*listEntrySize); err == nil {
 		f.entries += len(b) / listEntrySize
 		f.written.Store(f.version)
 	}
+	if f.entries > maxReplacedEntries+entriesPerSegment*len(l.segs)+len(l.epochs.Entries()) {
+		f.version++ // so that updateList writes the file again
+	}
 }
 
-// savesPerRewrite bounds the list of a log that is written and closed again and again.
-const savesPerRewrite = 64
+const (
+	// maxReplacedEntries bounds the list of a log that is written and saved again and again.
+	maxReplacedEntries = 128
+	entriesPerSegment  = 4 // one each of its own, its arrival, its newest batch and its first epoch
+)
+
+// releaseList frees the state of a saved list that has only the arrival of the active segment, as most idle logs have. No
+// change of the log must update such a file, and the next entry is appended to it. Callers hold mu.
+func (l *Log) releaseList() {
+	f := l.list
+	if f == nil || len(l.segs) != 1 || f.hasVersion1 || f.synced != f.version || f.written.Load() != f.version {
+		return
+	}
+	if e, _ := l.entryOf(0); e.aborts == 0 && e.newest.size == 0 {
+		l.list = nil
+	}
+}
 
 // listActive appends the entry of the active segment, if it needs one and the entry has changed. Callers hold mu.
 func (l *Log) listActive() {
@@ -305,9 +326,6 @@ func (l *Log) listActive() {
 		storeArrival(l.segs[n-1])
 		if e, belongs := l.entryOf(n - 1); belongs && e != l.ensureList().last {
 			l.list.last = e
-			if l.list.saves++; l.list.saves%savesPerRewrite == 0 {
-				l.list.version++ // so that the next updateList drops the replaced entries
-			}
 			l.appendToList(n-1, n)
 		}
 	}
