@@ -2,6 +2,7 @@ package tier
 
 import (
 	"maps"
+	"reflect"
 	"testing"
 
 	"github.com/gregorbroker/gregor/protocol/configs"
@@ -34,7 +35,7 @@ func TestPolicyOfATopic(t *testing.T) {
 		"no cleanup policy keeps all records": {map[string]string{"cleanup.policy": ""},
 			catalog.Policy{RetentionMs: -1, RetentionBytes: -1, CopyLagMs: 900, CopyLagBytes: 7}},
 	} {
-		if got := policyOf(topic.Overlay(c.more), settings(t, nil)); got != c.want {
+		if got := policyOf(topic.Overlay(c.more), settings(t, nil)); !reflect.DeepEqual(got, c.want) {
 			t.Errorf("%s: %+v, want %+v", name, got, c.want)
 		}
 	}

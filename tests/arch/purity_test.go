@@ -18,7 +18,7 @@ var pure = []string{
 	"sharegroup/window", "protocol/jobformat", "broker/backlog/spans.go",
 	"broker/tier/missing_records.go", "broker/tier/policy.go",
 	"protocol/security/sasl", "internal/backoff", "controller/balance", "controller/rackloss", "internal/tokens",
-	"storage/epochs", "storage/logdir/retired", "storage/partlog/defects", "storage/producers",
+	"storage/epochs", "storage/hold", "storage/logdir/retired", "storage/partlog/defects", "storage/producers",
 	"broker/replica/core.go", "broker/replica/high_watermark.go", "broker/replica/isr.go", "broker/replica/integrity", "broker/replica/authority",
 	"broker/replica/follower_waits.go", "broker/replica/dropped_followers.go", "broker/replica/delay/window.go",
 	"broker/telemetry/subscriptions.go", "broker/telemetry/clients.go", "broker/telemetry/otlp.go",
