@@ -71,13 +71,15 @@ func (h *Holds) Close() { h.cancel() }
 
 // Apply must precede the replicas' Apply, so that no topic appears before its holds.
 func (h *Holds) Apply(d *image.Delta, img *image.Image) {
-	concernsHolds := func(c image.ConfigChange) bool {
-		return c.Resource.Type == image.GroupResource || c.Resource.HasHolds()
-	}
-	if d.Configs() == nil || !slices.ContainsFunc(d.Configs().Changed, concernsHolds) {
+	if d.Configs() == nil {
 		return
 	}
-	h.stored.Store(holds.Read(img.Configs))
+	old := h.stored.Load()
+	next := old.Apply(d.Base().Configs, img.Configs, d.Configs().Changed)
+	if next == old {
+		return
+	}
+	h.stored.Store(next)
 	h.publish(func() {})
 	select {
 	case h.changed <- struct{}{}:

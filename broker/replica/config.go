@@ -84,7 +84,6 @@ func typedConfig(v *configs.Values) *TopicConfig {
 		Sync:                 v.Bool(prop.GregorFsyncEnable),
 		RetentionBytes:       v.Long(prop.RetentionBytes),
 		RetentionMs:          v.Long(prop.RetentionMs),
-		CountsFromArrival:    v.Bool(prop.GregorRetentionFromArrival),
 		FileDeleteDelayMs:    v.Long(prop.FileDeleteDelayMs),
 		DeleteRetentionMs:    v.Long(prop.DeleteRetentionMs),
 		MinCompactionLagMs:   v.Long(prop.MinCompactionLagMs),
@@ -97,6 +96,8 @@ func typedConfig(v *configs.Values) *TopicConfig {
 		TimestampBeforeMaxMs: v.Long(prop.MessageTimestampBeforeMaxMs),
 		TimestampAfterMaxMs:  v.Long(prop.MessageTimestampAfterMaxMs),
 	}
+	// A closed copy gets its old records before the holds of their queues.
+	c.CountsFromArrival = v.Bool(prop.GregorRetentionFromArrival) || v.String(prop.GregorMirrorSource) != ""
 	c.Tiered = v.Bool(prop.RemoteStorageEnable)
 	c.LocalRetentionBytes, c.LocalRetentionMs = localLimit(v.Long(prop.LocalRetentionBytes), c.RetentionBytes), localLimit(v.Long(prop.LocalRetentionMs), c.RetentionMs)
 	if v.IsSet(prop.InternalSegmentBytes) {

@@ -92,6 +92,8 @@ type TierState struct {
 	LocalRetentionMs, LocalRetentionBytes int64
 	// Held is what the total retention by time must keep.
 	Held hold.Set
+	// CountsFromArrival is partlog.Config.CountsFromArrival.
+	CountsFromArrival bool
 	// A leader with a Doubt serves nobody until ContinueRemote is called.
 	Doubt integrity.Doubt
 	// LacksTransactions means that the replica needs a call of SetRemoteTransactions.
@@ -108,7 +110,7 @@ func (s *TierState) SegmentTimes(base ids.Offset) (timestamp, arrival int64, err
 	timestamp, err = s.log.SegmentTimestamp(base)
 	arrival = math.MaxInt64
 	isTooOld := s.partition.m.opts.Clock()-timestamp > s.log.Config().RetentionMs
-	if err == nil && isTooOld && s.log.Config().CountsFromArrival {
+	if err == nil && isTooOld && s.CountsFromArrival {
 		arrival, err = s.log.SegmentArrival(base)
 	}
 	switch {
@@ -147,6 +149,7 @@ func (p *Partition) TierState() (s TierState, err error) {
 	s.End, s.Epochs, s.LacksTransactions = s.log.EndOffset(), s.log.EpochHistory(), s.log.LacksRemoteTransactions()
 	s.LocalRetentionMs, s.LocalRetentionBytes = s.log.Config().LocalRetentionMs, s.log.Config().LocalRetentionBytes
 	s.Held, _ = p.m.Held.find(p)
+	s.CountsFromArrival = s.log.Config().CountsFromArrival
 	if s.log.TruncationCount() != s.truncations || p.role.Load().epoch != s.Epoch {
 		return s, fmt.Errorf("%w: the log or its leader has changed meanwhile", ErrNotLeader)
 	}

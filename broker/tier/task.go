@@ -160,7 +160,7 @@ func (m *Manager) observeUndated(t *task) (*situation, error) {
 	v := m.topicConfig(img, topic.Name)
 	s := &situation{task: t, state: state, Replica: replicaOf(&state), leader: state.Leads,
 		awaitsRemote: state.Doubt != integrity.NoDoubt, policy: policyOf(v, m.o.Config())}
-	s.policy.CountsFromArrival, s.policy.Held = v.Bool(prop.GregorRetentionFromArrival), state.Held
+	s.policy.CountsFromArrival, s.policy.Held = state.CountsFromArrival, state.Held
 
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -42,7 +42,7 @@ func PlaceHolds(e *Env, req *kmsg.IncrementalAlterConfigsRequest) (Decision, err
 		h := image.Hold{Queue: asked.Queue, TopicID: id, Topic: e.nameOf(id), LimitMs: hold.NoLimit}
 		if inherited, exists := byName[h.Topic]; exists {
 			h.LimitMs = inherited.LimitMs
-		} else if !isOld { // the jobs of an old queue are held already, and a rule judges only changes
+		} else if !isOld && e.Image.Configs.MirrorSource(h.Topic) == "" { // a rule judges only new holds, not migrated or copied ones
 			h.LimitMs = rules.holdLimit(h.Topic)
 		}
 		if h.Topic != "" {

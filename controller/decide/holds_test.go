@@ -164,6 +164,17 @@ func TestRulesLimitNewHolds(t *testing.T) {
 	e.want("q/exists/-1")
 }
 
+func TestRulesDoNotLimitACopiedHold(t *testing.T) {
+	e := newHoldsEnv(t, extensions.StoresHolds.Feature())
+	e.setRules("retention.ms=..9000")
+	e.store(&records.ConfigRecord{ResourceType: image.TopicResource, ResourceName: "exists", Name: mirrorSourceKey, Value: new("there")})
+	if err := e.change(queueQ, "gregor.share.queue=true"); err != nil {
+		t.Fatal(err)
+	}
+	e.place(false, "exists")
+	e.want("q/exists/-1")
+}
+
 func TestHoldFollowsItsTopic(t *testing.T) {
 	e := newHoldsEnv(t, extensions.StoresHolds.Feature())
 	if err := e.change(queueQ, "gregor.share.queue=true"); err != nil {

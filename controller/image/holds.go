@@ -38,9 +38,10 @@ func (h Hold) Removal() *records.ConfigRecord {
 	return &records.ConfigRecord{ResourceType: extensions.DeletedTopicResource, ResourceName: holdsPrefix + h.Queue, Name: h.TopicID.String()}
 }
 
-// HasHolds reports whether a resource stores holds.
-func (r Resource) HasHolds() bool {
-	return r.Type == extensions.DeletedTopicResource && strings.HasPrefix(r.Name, holdsPrefix)
+// Holder returns the queue whose holds a resource stores.
+func (r Resource) Holder() (queue string, hasHolds bool) {
+	queue, hasPrefix := strings.CutPrefix(r.Name, holdsPrefix)
+	return queue, hasPrefix && r.Type == extensions.DeletedTopicResource
 }
 
 // HoldsOf returns the holds of a queue, sorted by the ids of their topics.

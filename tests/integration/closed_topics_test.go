@@ -438,6 +438,8 @@ func TestEmptyBatchesOfCopiesHaveNoAge(t *testing.T) {
 		}
 
 		c.run(fmt.Sprint("config set topic t --execute retention.ms=", 20*3_600_000), 0, ``)
+		wantStarts(c.Rig, map[string]int64{"t": 0}) // the holds of a copy may still come
+		closeWith(c.Rig, "t", "")
 		left := fmt.Sprintf("%d %d:c %d:d %d", farOffset+1, farOffset+2, 2*farOffset, end)
 		c.Until("retention has removed a and b", func() bool {
 			starts, err := c.Admin.ListStartOffsets(c.Ctx, "t")
@@ -461,6 +463,8 @@ func TestClosedTopicIsTieredAndExpires(t *testing.T) {
 		c.Until("b is only in the store", func() bool { return c.offset("t", localStart) > farOffset })
 		c.awaitOffset("t", old+1, farOffset)
 		c.Must(c.alter("t", "retention.ms", "86400000"))
+		wantStarts(&c.Rig, map[string]int64{"t": 0}) // the holds of a copy may still come
+		closeWith(&c.Rig, "t", "")
 		c.Until("b has expired", func() bool { return c.offset("t", logStart) > farOffset })
 		c.awaitOffset("t", old, 2*farOffset)
 	})

@@ -35,14 +35,16 @@ func TestOnlyAReaderOfATopicMakesAHold(t *testing.T) {
 			{User: "team", Operation: "Read", Resource: "Group", Name: "*"},
 			{User: "team", Operation: "Read", Resource: "Topic", Name: "readable"},
 		}}, "Describe")
-		c.must("topic create own secret readable plain --partitions 1")
+		c.must("topic create own secret readable plain configured --partitions 1")
 		c.must("share create workers own")
 		c.runWorker("team", "workers", "secret")
 		c.runWorker("team", "workers", "readable")
 		c.runWorker("admin", "late", "plain")
 		c.says("admin", "share describe workers", `secret`)
 		c.must("share create late plain --from latest")
-		for _, topic := range []string{"own", "secret", "readable", "plain"} {
+		c.runWorker("admin", "option", "configured")
+		c.must("config set group option gregor.share.retry.backoff.ms=1000")
+		for _, topic := range []string{"own", "secret", "readable", "plain", "configured"} {
 			c.write(topic, 1, 0)
 		}
 
@@ -55,7 +57,7 @@ func TestOnlyAReaderOfATopicMakesAHold(t *testing.T) {
 		c.Must(err)
 
 		c.Must(c.AdvanceClock(8 * wholeDay))
-		wantStarts(c.Rig, map[string]int64{"own": 0, "secret": 1, "readable": 0, "plain": 0})
+		wantStarts(c.Rig, map[string]int64{"own": 0, "secret": 1, "readable": 0, "plain": 0, "configured": 0})
 	})
 }
 
@@ -73,6 +75,8 @@ func TestOwnerSeesAndEndsAHold(t *testing.T) {
 		c.says("admin", "config unset group importers gregor.share.queue gregor.share.order gregor.share.retry.backoff.ms", `no longer a queue.*`+needsExecute)
 		c.says("team", "config set topic events gregor.retention.hold.ignored.queues=importers --execute", `<nil>`)
 		wantStarts(c.Rig, map[string]int64{"events": 3})
+		c.must("topic create __gregor_mirror_access")
+		c.says("admin", "topic delete __gregor_mirror_access --dry-run", `A mirror needs it`)
 		if out := c.must("topic describe events"); strings.Contains(out, "importers holds") {
 			t.Fatalf("the ended hold is shown:\n%s", out)
 		}

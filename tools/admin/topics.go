@@ -154,5 +154,8 @@ var internalTopics = map[string]string{
 // IsInternalTopic reports whether the brokers store their own state in a topic.
 func IsInternalTopic(name string) bool { return internalTopics[name] != "" }
 
+// MirrorAccessTopic stores which users and ACLs a mirror has created in its destination.
+const MirrorAccessTopic = "__gregor_mirror_access"
+
 // InternalContent says what the brokers store in an internal topic. It is "" for other topics.
 func InternalContent(name string) string { return internalTopics[name] }

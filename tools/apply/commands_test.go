@@ -231,9 +231,11 @@ func TestWaitingWorkerGetsAllOfANewTopicDespiteItsReset(t *testing.T) {
 	const file = "topics: [{name: q}]\nqueues: [{name: q, topics: q, config: {share.auto.offset.reset: latest}}]"
 	s.expect("Applied", "admin", file, "--execute")
 	s.Must(s.Client.ProduceSync(s.Ctx, &kgo.Record{Topic: "q"}).FirstErr())
-	s.expect("No changes", "admin", file, "--execute")
 	s.heartbeat("q", leaveEpoch)
 	s.Must(s.NewClient(kgo.ShareGroup("q"), kgo.ConsumeTopics("q")).PollFetches(s.Ctx).Err())
-	s.expect("-> latest", "admin", file, "--execute")
+	s.applyAgain(file)
+	if got := s.offsetReset("q"); got != "latest" {
+		t.Errorf("the reset is %s", got)
+	}
 	s.expect("No changes", "admin", file, "--check")
 }

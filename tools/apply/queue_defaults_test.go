@@ -172,9 +172,9 @@ func TestRunningWorkerThatHasSkippedJobsIsReported(t *testing.T) {
 	}
 }
 
-func TestChosenRetentionIsNamed(t *testing.T) {
+func TestLimitOfHoldsIsNamed(t *testing.T) {
 	users := []rig.User{{Name: "admin", Password: "admin", Super: true}, {Name: "ci", Password: "ci"}}
-	for _, properties := range []map[string]string{nil, {"log.retention.hours": "168"}} {
+	for _, properties := range []map[string]string{{"log.retention.hours": "168"}, {"gregor.retention.hold.ms": "0"}} {
 		o := rig.Options{Nodes: 1, Users: users, Properties: properties}
 		s := site{rig.Start(t, o, kgo.SASL(rig.Scram512("admin", "admin"))), t.TempDir()}
 		s.command("acl allow User:ci all --topic shop. --group shop. --prefixed")
@@ -183,7 +183,7 @@ func TestChosenRetentionIsNamed(t *testing.T) {
 			out, err := rig.CommandWith(t, s.as(user, user), cli.ShareCommand(), "create", "shop."+user, "shop.jobs")
 			s.Must(err)
 			for _, warning := range []string{"shop.jobs deletes unfinished jobs after 168h", "deletes dead letters after 168h"} {
-				if strings.Contains(out, warning) != (properties != nil) {
+				if strings.Contains(out, warning) != (properties["gregor.retention.hold.ms"] != "") {
 					t.Errorf("with %v, %s gets\n%s", properties, user, out)
 				}
 			}

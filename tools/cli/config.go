@@ -15,6 +15,7 @@ import (
 	"github.com/gregorbroker/gregor/tools/admin/config"
 	"github.com/gregorbroker/gregor/tools/admin/consequence"
 	"github.com/gregorbroker/gregor/tools/admin/preview"
+	"github.com/gregorbroker/gregor/tools/admin/share"
 	"github.com/gregorbroker/gregor/tools/cli/command"
 	"github.com/gregorbroker/gregor/tools/human"
 )
@@ -174,7 +175,7 @@ func changeConfigs(cmd *cobra.Command, o *Options, of config.Resource, set map[s
 		if dryRun {
 			out[0].Consequences, err = preview.Edit(ctx, cl, edit)
 		} else {
-			err = config.Change(ctx, cl, of, set, remove)
+			err = share.ChangeSettings(ctx, cl, edit)
 		}
 		if err != nil {
 			return nil, configError(of, err)

@@ -20,7 +20,7 @@ import (
 )
 
 // AccessHistoryTopic stores the AccessHistory in the destination. The value of each record is a sequence of facts.
-const AccessHistoryTopic = "__gregor_mirror_access"
+const AccessHistoryTopic = admin.MirrorAccessTopic
 
 const (
 	factsPerRecord = 4096

@@ -27,14 +27,23 @@ func held(queue string, limitMs int64) *records.ConfigRecord {
 	return image.Hold{Queue: queue, TopicID: jobs, Topic: "jobs", LimitMs: limitMs}.Record()
 }
 
+// stored applies each record by itself.
 func stored(t *testing.T, list ...*records.ConfigRecord) *Stored {
-	d := image.NewDelta(image.Empty())
+	s, img := &Stored{}, image.Empty()
 	for _, r := range list {
+		d := image.NewDelta(img)
 		if err := d.Replay(r); err != nil {
 			t.Fatal(err)
 		}
+		img = d.Apply(image.Provenance{})
+		s = s.Apply(d.Base().Configs, img.Configs, d.Configs().Changed)
 	}
-	return Read(d.Apply(image.Provenance{}).Configs)
+	return s
+}
+
+func removed(r *records.ConfigRecord) *records.ConfigRecord {
+	r.Value = nil
+	return r
 }
 
 func start(group string, topic ids.TopicID, partition int32, offset ids.Offset) extensions.QueueStart {
@@ -84,7 +93,9 @@ func TestWhatMakesAHold(t *testing.T) {
 		"a recreated topic":          {Table{holding, started}, other, "jobs", defaults, []hold.Hold{unlimited}},
 		"a state without a hold":     {Table{holding, started}, other, "other", defaults, nil},
 		"a hold without a state":     {Table{holding, answered()}, jobs, "jobs", defaults, []hold.Hold{{From: noJobs, LimitMs: -1}}},
-		"a former queue":             {Table{stored(t, held("q", -1)), started}, jobs, "jobs", defaults, nil},
+		"a former queue":             {Table{stored(t, queue("q"), held("q", -1), removed(queue("q"))), started}, jobs, "jobs", defaults, nil},
+		"a removed hold":             {Table{stored(t, queue("q"), held("q", -1), removed(held("q", -1))), started}, jobs, "jobs", defaults, nil},
+		"a hold before its queue":    {Table{stored(t, held("q", -1), queue("q")), started}, jobs, "jobs", defaults, []hold.Hold{unlimited}},
 		"an ignored queue":           {Table{holding, started}, jobs, "jobs", Settings{LimitMs: -1, IgnoredQueues: []string{"q"}}, nil},
 		"the topic allows none":      {Table{holding, started}, jobs, "jobs", Settings{TakesLetters: true}, nil},
 		"the topic's limit":          {Table{holding, started}, jobs, "jobs", Settings{LimitMs: 9}, []hold.Hold{{From: 5, LimitMs: 9}}},

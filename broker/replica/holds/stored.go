@@ -19,33 +19,77 @@ type Stored struct {
 
 type limitByQueue map[string]int64
 
-// Read returns the index of some metadata. It leaves out the holds of groups that are no longer queues.
-func Read(all *image.Configs) *Stored {
-	s := &Stored{queues: map[string]bool{}, unmarked: map[string]bool{}, byID: map[ids.TopicID]limitByQueue{}, byName: map[string]limitByQueue{}}
-	all.EachOf(image.GroupResource, func(group string, own map[string]string) {
-		if configs.IsQueue(own) {
-			s.queues[group] = true
+// Apply returns the index after some changes of the metadata, or s if none concerns a queue. It leaves out the holds of
+// groups that are no longer queues. It parses only the holds of the changed queues, because there may be thousands.
+func (s *Stored) Apply(before, after *image.Configs, changes []image.ConfigChange) *Stored {
+	changed := map[string]bool{}
+	for _, c := range changes {
+		if queue, hasHolds := c.Resource.Holder(); hasHolds {
+			changed[queue] = true
+		} else if c.Resource.Type == image.GroupResource && kindOf(c.Old) != kindOf(c.New) {
+			changed[c.Resource.Name] = true
 		}
-		if configs.IsUnmarkedQueue(own) {
-			s.unmarked[group] = true
+	}
+	if len(changed) == 0 {
+		return s
+	}
+	next := &Stored{queues: clone(s.queues), unmarked: clone(s.unmarked), byID: clone(s.byID), byName: clone(s.byName)}
+	for _, queue := range slices.Sorted(maps.Keys(changed)) {
+		delete(next.queues, queue)
+		delete(next.unmarked, queue)
+		for _, h := range before.HoldsOf(queue) {
+			remove(next.byID, h.TopicID, queue)
+			remove(next.byName, h.Topic, queue)
 		}
-	})
-	for _, h := range all.Holds() {
-		if h.Queue == "" || s.queues[h.Queue] {
+		next.addQueue(queue, after)
+	}
+	return next
+}
+
+type groupKind struct{ isQueue, isUnmarked bool }
+
+func kindOf(own map[string]string) groupKind {
+	return groupKind{configs.IsQueue(own), configs.IsUnmarkedQueue(own)}
+}
+
+func (s *Stored) addQueue(queue string, all *image.Configs) {
+	kind := kindOf(all.Of(image.Resource{Type: image.GroupResource, Name: queue}))
+	if kind.isQueue {
+		s.queues[queue] = true
+	}
+	if kind.isUnmarked {
+		s.unmarked[queue] = true
+	}
+	for _, h := range all.HoldsOf(queue) {
+		if queue == "" || kind.isQueue {
 			add(s.byID, h.TopicID, h)
 		}
-		if s.queues[h.Queue] {
+		if kind.isQueue {
 			add(s.byName, h.Topic, h)
 		}
 	}
-	return s
 }
 
-func add[K comparable](index map[K]limitByQueue, topic K, h image.Hold) {
-	if index[topic] == nil {
-		index[topic] = limitByQueue{}
+// clone never returns nil.
+func clone[M ~map[K]V, K comparable, V any](m M) M {
+	if m == nil {
+		return M{}
 	}
+	return maps.Clone(m)
+}
+
+// add and remove replace the map of a topic, because the previous index shares it.
+func add[K comparable](index map[K]limitByQueue, topic K, h image.Hold) {
+	index[topic] = clone(index[topic])
 	index[topic][h.Queue] = h.LimitMs
+}
+
+func remove[K comparable](index map[K]limitByQueue, topic K, queue string) {
+	index[topic] = clone(index[topic])
+	delete(index[topic], queue)
+	if len(index[topic]) == 0 {
+		delete(index, topic)
+	}
 }
 
 // limits returns a new map with the holds of a topic.

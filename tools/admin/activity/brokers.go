@@ -130,6 +130,9 @@ func (all answers) merge(id ids.TopicID, t topic.Topic) Activity {
 		out.Clients = append(out.Clients, Client{use.User, use.ClientID, timeOf(use.Written), timeOf(use.Read)})
 	}
 	out.Roles, out.roles = describeRoles(roles), roles
+	if t.Topic == admin.MirrorAccessTopic {
+		out.Roles = append(out.Roles, "A mirror needs it to revoke the users and ACLs that it has created.")
+	}
 	out.ObservedSeconds = int64(out.observed.length / time.Second)
 	if o := out.observed; o.failure != nil {
 		out.Unknown = append(out.Unknown, fmt.Sprintf("Clients may be missing: %v.", o.failure))

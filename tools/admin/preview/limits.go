@@ -68,7 +68,7 @@ func (k keyNames) list() []string { return []string{k.policy, k.ms, k.bytes, k.m
 // it deletes only segments that are in tiered storage.
 func canDelete(key string) bool {
 	return slices.Contains(slices.Concat(topicKeys.list(), brokerKeys.list(), []string{tieringKey, uncleanKey, lettersKey, letterTopicKey, jobAgeKey, suspensionKey,
-		queueKey, holdKey, ignoredKey, arrivalKey}), key)
+		queueKey, holdKey, ignoredKey, arrivalKey, startPolicyKey, offsetLifeKey}), key)
 }
 
 // limitOf parses a retention. The broker has validated it.
@@ -160,6 +160,9 @@ func (e edited) endedHolds(limit int64) (found []tightening) {
 	if e.lowers(holdKey) {
 		found = append(found, tightening{byAge, holdKey, max(limit, e.newLimit(holdKey)), true})
 	}
+	if e.setsRetentionOfLastRelease() {
+		found = append(found, tightening{byAge, holdKey, limit, true})
+	}
 	if e.addsElement(ignoredKey) {
 		found = append(found, tightening{byAge, ignoredKey, limit, true})
 	}
@@ -169,6 +172,13 @@ func (e edited) endedHolds(limit int64) (found []tightening) {
 		}
 	}
 	return found
+}
+
+// setsRetentionOfLastRelease is for a rolling upgrade: on such a broker, any retention that is set ends the holds.
+func (e edited) setsRetentionOfLastRelease() bool {
+	_, isGregor := e.Before.Values[prop.GregorFsyncEnable.Name()]
+	_, knowsHolds := e.Before.Values[holdKey]
+	return isGregor && !knowsHolds && (e.Set[topicKeys.ms] != "" || e.Set[brokerKeys.ms] != "")
 }
 
 // addsElement reports whether a list gets an element that it does not have.

@@ -176,6 +176,7 @@ func deletions(ctx context.Context, cl *kgo.Client, compared []config.Comparison
 			out[i] = append(out[i], d)
 		}
 		out[i] = append(out[i], resumption(ctx, cl, c)...)
+		out[i] = append(out[i], shorterOffsetLife(c)...)
 	}
 	return out
 }

@@ -130,8 +130,8 @@ func (c *Creation) Run(ctx context.Context, cl *kgo.Client, g *Group) (*Created,
 			return nil, err
 		}
 		if becomesQueue && len(present) > 0 && configs.IsQueue(out.Settings) {
-			if err := g.askForHolds(ctx, present); err != nil && !errors.Is(err, kerr.NonEmptyGroup) {
-				c.Warnings = append(c.Warnings, fmt.Sprintf("the queue holds its unfinished jobs only after a worker's next fetch: %v", err))
+			if err := g.askForHolds(ctx, present); err != nil {
+				c.Warnings = append(c.Warnings, err.Error())
 			}
 		}
 		if becomesQueue && len(present)+len(out.Started) == 0 && len(c.Topics) > 0 {

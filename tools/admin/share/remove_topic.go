@@ -57,6 +57,6 @@ func (g *Group) previewRemoval(ctx context.Context, cl *kgo.Client, topic string
 	}
 	c := g.givesUp(backlogs)
 	c.Text = fmt.Sprintf("The queue %s loses its progress in topic %s, and gives up %s there. This cannot be undone. "+
-		"The topic and the queue's settings remain.", g.name, topic, c.Amount("unfinished job", "unfinished jobs"))
+		"The topic and the queue's settings remain, so a worker that subscribes to it again can get all its records.", g.name, topic, c.Amount("unfinished job", "unfinished jobs"))
 	return consequence.List{c}, nil
 }

@@ -2,6 +2,7 @@ package share
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -11,11 +12,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/tools/admin"
 	"github.com/gregorbroker/gregor/tools/admin/config"
+	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 // maxWarnedRetention is a retention that stands for no limit.
@@ -96,6 +99,32 @@ func (g *Group) askForHolds(ctx context.Context, started map[topicPartition]int6
 			req.Topics = append(req.Topics, kmsg.AlterShareGroupOffsetsRequestTopic{Topic: tp.topic})
 		}
 	}
-	_, err := SendStarts(ctx, g.coordinator, req)
-	return err
+	if _, err := SendStarts(ctx, g.coordinator, req); err != nil && !errors.Is(err, kerr.NonEmptyGroup) {
+		return fmt.Errorf("the queue holds its unfinished jobs only after a worker's next fetch: %w", err)
+	}
+	return nil
+}
+
+// ChangeSettings is config.Change. If the change makes a share group a queue, the group also gets its holds.
+func ChangeSettings(ctx context.Context, cl *kgo.Client, edit config.Edit) error {
+	if edit.Kind != kmsg.ConfigResourceTypeGroupConfig || !configs.IsQueue(edit.Set) {
+		return config.Change(ctx, cl, edit.Resource, edit.Set, edit.Remove)
+	}
+	g, err := lookUp(ctx, cl, edit.Name)
+	if err != nil || !g.exists { // a user who may not describe the group cannot make its holds either
+		return config.Change(ctx, cl, edit.Resource, edit.Set, edit.Remove)
+	}
+	own, _ := g.settings(ctx)
+	// The coordinator knows of the queue when it has replied.
+	if err := config.Change(ctx, g.coordinator, edit.Resource, edit.Set, edit.Remove); err != nil || configs.IsQueue(own) {
+		return err
+	}
+	started, err := g.starts(ctx)
+	if err == nil && len(started) > 0 {
+		err = g.askForHolds(ctx, started)
+	}
+	if err != nil {
+		return fmt.Errorf("the settings are changed, but %w", err)
+	}
+	return nil
 }

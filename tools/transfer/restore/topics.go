@@ -206,7 +206,7 @@ func (r *restorer) noteChanges(t *Copied) {
 	key := prop.RetentionMs.Name()
 	if own := cmp.Or(t.keptConfigs[key], t.source.Setting(key)); t.configs[key] == "-1" && own != "-1" && r.Configs[key] == "" {
 		undo := fmt.Sprintf("set topic %s %s=%s", t.Topic, key, own)
-		if saved, _ := r.translate(t); cmp.Or(t.keptConfigs[key], saved[key]) == "" { // a chosen limit would delete unfinished jobs
+		if saved, _ := r.translate(t); cmp.Or(t.keptConfigs[key], saved[key]) == "" { // the topic has followed the brokers' default
 			undo = fmt.Sprintf("unset topic %s %s", t.Topic, key)
 		}
 		r.note("%s gets unlimited retention, because its own would delete restored records at once. To set it again: gregor config %s", t.Topic, undo)
