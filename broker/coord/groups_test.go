@@ -63,7 +63,8 @@ func newWorld(t *testing.T) *world {
 	values, _ := configs.Resolve(map[string]string{"node.id": "1", "process.roles": "broker", "gregor.fsync.enable": "false"})
 	w.replicas = replica.New(replica.Options{Node: 1, FS: w.fs, Logs: w.logs, Clock: clock, Broker: values})
 	b := Broker{Node: 1, Replicas: w.replicas, Image: w.replicas.Image, Config: w.live(values), Now: time.Now}
-	w.groups = NewGroups(GroupOptions{Broker: b, Logger: zap.NewNop()})
+	w.groups = NewGroups(GroupOptions{Broker: b, Logger: zap.NewNop(),
+		Dial: func(context.Context, ids.NodeID) (Peer, error) { return w.peer, nil }})
 	w.txns = NewTransactions(TransactionOptions{Broker: b, Groups: w.groups, IDs: &producerIDs{}, Logger: zap.NewNop(),
 		Dial: func(context.Context, ids.NodeID) (Peer, error) { return nil, errors.New("there is no other broker") }})
 	w.shares = NewShareStates(ShareOptions{Broker: b, Logger: zap.NewNop(), CreateTopic: func() { w.createdShares++ },

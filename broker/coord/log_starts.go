@@ -2,7 +2,7 @@ package coord
 
 import (
 	"context"
-	"slices"
+	"maps"
 	"sync"
 	"time"
 
@@ -14,49 +14,44 @@ import (
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
-// logStartTimeout bounds the wait for a disk or a leader that hangs, because the waiting response also concerns healthy partitions.
-const logStartTimeout = time.Second
+const (
+	// logStartTimeout bounds the wait for a disk or a leader that hangs, because the waiting response also concerns healthy partitions.
+	logStartTimeout = time.Second
+	// silentLeaderPause is how long after a timeout no assignment waits for that leader, unless the leader answers meanwhile.
+	silentLeaderPause = 30 * time.Second
+)
 
-// logStarts knows the first offsets of partitions, so that OffsetFetch need not wait for another broker. It reads them from
-// this broker's replicas. For other partitions, it asks the leaders before a member gets its assignment.
+// logStarts knows the first offsets of partitions, so that OffsetFetch need not wait for another broker. It asks the other
+// leaders before a member gets its assignment. It reads no follower, whose retention may have deleted more than the leader's.
 type logStarts struct {
 	ends *logEnds
 	// answers has the last ids.Offset that a leader has sent for each ids.TopicIDPartition, unless that was 0.
 	answers sync.Map
+	// silentUntil has the time.Time at which the silentLeaderPause of an ids.NodeID ends.
+	silentUntil sync.Map
 }
 
 // known returns the first offsets that this broker has, which may be too low.
 func (s *logStarts) known(list []ids.TopicPartition) map[ids.TopicPartition]ids.Offset {
 	img, found := s.ends.Image(), map[ids.TopicPartition]ids.Offset{}
-	local := make(chan map[ids.TopicPartition]ids.Offset, 1)
-	go func() { local <- s.readReplicas(list) }()
-	select {
-	case found = <-local:
-	case <-time.After(logStartTimeout):
-	}
+	var led []ids.TopicPartition
 	for _, tp := range list {
-		if t := img.Topics.ByName(tp.Topic); t != nil && !s.isInSync(t.Partition(tp.Partition)) {
-			if start, isKnown := s.answers.Load(ids.TopicIDPartition{Topic: t.ID, Partition: tp.Partition}); isKnown {
+		switch p := img.Topics.Partition(tp); {
+		case p == nil:
+		case p.Leader == s.ends.Node:
+			led = append(led, tp)
+		default:
+			if start, isKnown := s.answers.Load(ids.TopicIDPartition{Topic: img.Topics.ByName(tp.Topic).ID, Partition: tp.Partition}); isKnown {
 				found[tp] = start.(ids.Offset)
 			}
 		}
 	}
-	return found
-}
-
-func (s *logStarts) isInSync(p *image.Partition) bool {
-	return p != nil && slices.Contains(p.ISR, s.ends.Node)
-}
-
-func (s *logStarts) readReplicas(list []ids.TopicPartition) map[ids.TopicPartition]ids.Offset {
-	found := map[ids.TopicPartition]ids.Offset{}
-	options := replica.ListOptions{Isolation: replica.Uncommitted, CurrentEpoch: ids.NoEpoch, AnyReplica: true}
-	for _, tp := range list {
-		if p, err := s.ends.Replicas.Get(tp); err == nil && !p.Stalled() {
-			if at, _, err := p.ListOffsetWithin(context.Background(), replica.Earliest, options); err == nil && at.Offset > 0 {
-				found[tp] = at.Offset
-			}
-		}
+	local := make(chan map[ids.TopicPartition]ids.Offset, 1)
+	go func() { local <- s.ends.listOffsets(context.Background(), s.ends.Node, led, replica.Earliest) }()
+	select {
+	case starts := <-local:
+		maps.Copy(found, starts)
+	case <-time.After(logStartTimeout):
 	}
 	return found
 }
@@ -89,26 +84,42 @@ func (s *logStarts) forget(t *image.Topic) {
 	}
 }
 
-// learnStarts asks for the first offsets of a member's partitions that have no replica in sync here, and then calls done.
+// learn asks one leader, and records whether it is silent.
+func (s *logStarts) learn(leader ids.NodeID, led []ids.TopicPartition) {
+	ctx, cancel := context.WithTimeout(context.Background(), logStartTimeout)
+	defer cancel()
+	if len(s.ask(ForMeasuring(ctx), led)) > 0 {
+		s.silentUntil.Delete(leader)
+	} else if ctx.Err() != nil {
+		s.silentUntil.Store(leader, time.Now().Add(silentLeaderPause))
+	}
+}
+
+// learnStarts asks for the first offsets of a member's partitions that other brokers lead, and then calls done.
 func (g *Groups) learnStarts(group string, assigned []kmsg.ConsumerMemberAssignmentTopic, done func()) {
-	img := g.ends.Image()
-	var remote []ids.TopicPartition
+	img, byLeader := g.ends.Image(), map[ids.NodeID][]ids.TopicPartition{}
 	for _, t := range assigned {
 		for _, n := range t.Partitions {
 			tp := ids.TopicPartition{Topic: t.Topic, Partition: n}
-			if p := img.Topics.Partition(tp); p != nil && !g.starts.isInSync(p) {
-				remote = append(remote, tp)
+			if p := img.Topics.Partition(tp); p != nil && p.HasLeader() && p.Leader != g.ends.Node {
+				byLeader[p.Leader] = append(byLeader[p.Leader], tp)
 			}
 		}
 	}
-	if len(remote) == 0 || g.policy(group).StartsLikeKafka {
+	if len(byLeader) == 0 || g.policy(group).StartsLikeKafka {
 		done()
 		return
 	}
+	var awaited sync.WaitGroup
+	for leader, led := range byLeader {
+		if until, found := g.starts.silentUntil.Load(leader); found && time.Now().Before(until.(time.Time)) {
+			go g.starts.learn(leader, led)
+		} else {
+			awaited.Go(func() { g.starts.learn(leader, led) })
+		}
+	}
 	go func() {
-		ctx, cancel := context.WithTimeout(context.Background(), logStartTimeout)
-		defer cancel()
-		g.starts.ask(ForMeasuring(ctx), remote)
+		awaited.Wait()
 		done()
 	}()
 }
