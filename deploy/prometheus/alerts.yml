@@ -274,6 +274,13 @@ groups:
         annotations:
           summary: "The group {{ $labels.consumergroup }} is more than 15 minutes behind in {{ $labels.topic }}."
           runbook: docs/guide/troubleshooting.md#groups-and-queues
+      # The gauge returns to 0 with the group's next commit, so the rule keeps the gap visible for an hour.
+      - alert: GregorGroupMissedRecords
+        expr: max by (job, consumergroup, topic) (max_over_time(gregor_consumergroup_deleted_records{consumergroup!="gregor-mirror"}[1h])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Records of {{ $labels.topic }} were deleted before the group {{ $labels.consumergroup }} committed them."
+          runbook: docs/guide/troubleshooting.md#groups-and-queues
       - alert: GregorQueueBehind
         expr: max by (job, sharegroup, topic) (gregor_sharegroup_oldest_unacknowledged_seconds) > 900
         for: 10m

@@ -400,6 +400,17 @@ tests:
         exp_alerts:
           - exp_labels: {job: bad, consumergroup: billing, topic: orders, severity: warning}
             exp_annotations: {summary: "The group billing is more than 15 minutes behind in orders.", runbook: "docs/guide/troubleshooting.md#groups-and-queues"}
+  - name: GregorGroupMissedRecords
+    interval: 1m
+    input_series:
+      - {series: 'gregor_consumergroup_deleted_records{job="bad",instance="node1",consumergroup="billing",topic="orders"}', values: 0 40 0x30}
+      - {series: 'gregor_consumergroup_deleted_records{job="good",instance="node1",consumergroup="billing",topic="orders"}', values: 0x30}
+    alert_rule_test:
+      - alertname: GregorGroupMissedRecords
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {job: bad, consumergroup: billing, topic: orders, severity: warning}
+            exp_annotations: {summary: "Records of orders were deleted before the group billing committed them.", runbook: "docs/guide/troubleshooting.md#groups-and-queues"}
   - name: GregorQueueBehind
     interval: 1m
     input_series:
