@@ -78,5 +78,6 @@ func (b *consumerHeartbeat) answer(sh *shard, _ int64) {
 		r.Assignment = &list
 		sh.consumer.AssignmentSent(b.Req.Group, a.MemberID, b.Connection)
 	}
+	sh.newPartitions.lookForRecords(b.Req.Group, a.MemberID)
 	b.send(r)
 }

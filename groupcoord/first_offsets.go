@@ -5,7 +5,9 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"go.uber.org/zap"
 
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/groupcoord/modern"
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
 	"github.com/gregorbroker/gregor/groupcoord/starts"
@@ -34,6 +36,61 @@ func (n *newPartitions) beforeFetch(req *kmsg.OffsetFetchRequestGroup) (out []ru
 		}
 		if exists {
 			out = append(out, v.Fetch(t, asked.Partitions)...)
+		}
+	}
+	return out
+}
+
+// lookForRecords is called after a heartbeat. In a group without offsets, it finds out which of the member's new partitions
+// have records. At the end of the assignment that would be too late: the member stops reading before the coordinator knows it.
+func (n *newPartitions) lookForRecords(id, member string) {
+	if !n.Has(id) || n.sh.offsets.Has(id) {
+		return
+	}
+	awaiting := n.AwaitingRecords(id)
+	_, g := n.sh.find(id)
+	c, ok := g.(consumers)
+	if !ok || len(awaiting) == 0 {
+		return
+	}
+	var asked []deliverystate.Backlog
+	s, image, reads := n.sh.s, n.sh.image(), c.Reads(member)
+	for _, tp := range awaiting {
+		if t, exists := image.TopicByID(tp.Topic); exists && reads(t, tp.Partition) {
+			asked = append(asked, deliverystate.Backlog{Key: stateKey(id, tp)})
+		}
+	}
+	if len(asked) == 0 {
+		return
+	}
+	s.logEnds(asked, func(ends []LogEnd) {
+		filled := map[ids.TopicID]map[int32]bool{}
+		for i, b := range asked {
+			if ends[i].Err == nil && ends[i].Offset > 0 {
+				if filled[b.TopicID] == nil {
+					filled[b.TopicID] = map[int32]bool{}
+				}
+				filled[b.TopicID][b.Partition] = true
+			}
+		}
+		s.resume(id, func(sh *shard, _ int64) runtime.Outcome {
+			return runtime.Outcome{Records: sh.newPartitions.recordsFound(id, member, filled), Split: true}
+		}, func(error) {}) // the next heartbeat tries again
+	})
+}
+
+// recordsFound stores the result of lookForRecords, except for the partitions that the member has lost meanwhile.
+func (n *newPartitions) recordsFound(id, member string, filled map[ids.TopicID]map[int32]bool) (out []runtime.Record) {
+	_, g := n.sh.find(id)
+	c, ok := g.(consumers)
+	if !ok || len(filled) == 0 {
+		return nil
+	}
+	image, reads := n.sh.image(), c.Reads(member)
+	v := n.view(id, g, image)
+	for topic, partitions := range filled {
+		if t, exists := image.TopicByID(topic); exists {
+			out = append(out, v.HasRecords(t, func(p int32) bool { return partitions[p] && reads(t, p) })...)
 		}
 	}
 	return out
@@ -114,13 +171,50 @@ func (s *Service) skipDeleted(answer *kmsg.OffsetFetchResponseGroup, done func()
 		return
 	}
 	s.logStarts(partitions, func(found map[ids.TopicPartition]ids.Offset) {
+		skipped := map[gap]int64{}
 		for i, p := range answers {
 			if start := int64(found[partitions[i]]); p.Offset < start {
+				skipped[gap{answer.Group, partitions[i], p.Offset}] = start - p.Offset
 				p.Offset, p.LeaderEpoch = start, int32(ids.NoEpoch)
 			}
 		}
+		if len(skipped) > 0 {
+			s.resume(answer.Group, func(sh *shard, now int64) runtime.Outcome {
+				sh.logGaps(skipped, now)
+				return runtime.Outcome{}
+			}, func(error) {})
+		}
 		done()
 	})
+}
+
+// gap is an offset of a group whose record was deleted.
+type gap struct {
+	group string
+	ids.TopicPartition
+	offset int64
+}
+
+// A shard remembers at most maxLoggedGaps gaps, and forgets them at most once in loggedGapsMs. That limits the rate of warnings.
+const maxLoggedGaps, loggedGapsMs = 200, 600_000
+
+// logGaps warns once about each gap and its number of records. It leaves out topics without a subscriber: the request is then
+// probably from a monitor, and the gap may still grow.
+func (sh *shard) logGaps(skipped map[gap]int64, now int64) {
+	for at, count := range skipped {
+		if _, g := sh.find(at.group); sh.loggedGaps[at] || g == nil || g.IsEmpty() || !g.Subscribed(at.Topic) {
+			continue
+		}
+		if len(sh.loggedGaps) >= maxLoggedGaps && now < sh.loggedGapsSince+loggedGapsMs {
+			return
+		}
+		if sh.loggedGaps == nil || len(sh.loggedGaps) >= maxLoggedGaps {
+			sh.loggedGaps, sh.loggedGapsSince = map[gap]bool{}, now
+		}
+		sh.loggedGaps[at] = true
+		sh.logger.Warn("a group skips records that were deleted before it committed them", zap.String("group", at.group),
+			zap.String("topic", at.Topic), zap.Int32("partition", at.Partition), zap.Int64("offset", at.offset), zap.Int64("records", count))
+	}
 }
 
 // awaitsMetadata reports whether a request names a partition that a classic group has just assigned, and that the image

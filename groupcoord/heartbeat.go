@@ -25,6 +25,9 @@ func (s *Service) Heartbeat(req *kmsg.HeartbeatRequest, reply func(*kmsg.Heartbe
 	}
 	s.do(req.Group, func(sh *shard, now int64) runtime.Outcome {
 		bad := sh.kindOf(req.Group).heartbeat(req, now)
+		if bad == nil {
+			sh.newPartitions.lookForRecords(req.Group, req.MemberID)
+		}
 		return runtime.Outcome{Done: func(_ int64, err error) {
 			if err != nil {
 				fail(err)

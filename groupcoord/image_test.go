@@ -5,6 +5,7 @@ import (
 	"maps"
 	"testing/synctest"
 
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/groupcoord/modern"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
@@ -123,6 +124,14 @@ func (h *testCoordinator) addPartition(name string) {
 	h.topics[name] = catalogEntry{h.topics[name].id, h.topics[name].n + 1}
 	h.svc.TopicsChanged([]string{name}, false)
 	synctest.Wait()
+}
+
+func (h *testCoordinator) logEnds(list []deliverystate.Backlog, done func([]LogEnd)) {
+	if h.ends != nil {
+		h.ends(list, done)
+		return
+	}
+	logEndsAt100(list, done)
 }
 
 func (h *testCoordinator) logStarts(partitions []ids.TopicPartition, done func(map[ids.TopicPartition]ids.Offset)) {

@@ -224,6 +224,8 @@ func (n *newPartitions) view(id string, g group, image modern.Image) *starts.Vie
 type consumers interface {
 	// Assignments returns starts.Group.AssignedIn.
 	Assignments() func(modern.Topic, int32) int32
+	// Reads returns a function that reports whether a member owns a partition, and need not give it up.
+	Reads(memberID string) func(modern.Topic, int32) bool
 }
 
 // newToShareGroup implements sharemembers.Config.NewIn.

@@ -10,6 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"go.uber.org/zap"
+	"go.uber.org/zap/zaptest/observer"
 	"pgregory.net/rapid"
 
 	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
@@ -325,11 +327,96 @@ func TestGroupWithoutOffsetsGetsAStartOnce(t *testing.T) {
 		s.h.createTopic("t1", 1)
 		s.own("t1")
 		s.want("t1", 0)
+		s.beat()
 		s.failOver(func() {})
 		s.want("t1", 0) // a client may ask again
 		s.stop()
 		s.own("t1")
 		s.want("t1", -1)
+	})
+}
+
+func (s *subscriber) beat() {
+	if strings.HasPrefix(s.style, "classic") {
+		s.must("heartbeat", ask(s.h.svc.Heartbeat, &kmsg.HeartbeatRequest{Group: "g", MemberID: s.id, Generation: s.epoch}).ErrorCode)
+	} else {
+		s.beatConsumer(s.epoch)
+	}
+	synctest.Wait()
+}
+
+func (h *testCoordinator) endLogsAt(end LogEnd) {
+	h.ends = func(list []deliverystate.Backlog, done func([]LogEnd)) {
+		go done(slices.Repeat([]LogEnd{end}, len(list)))
+	}
+}
+
+func TestOnlyAnAssignmentWithRecordsUsesUpAStart(t *testing.T) {
+	withSubscriber(t, consumerStyles, func(_ *testing.T, s *subscriber) {
+		s.h.createTopic("t1", 1)
+		for _, end := range []LogEnd{{Offset: 0}, {Offset: 100, Err: kerr.LeaderNotAvailable}, {Offset: 100}} {
+			s.h.endLogsAt(LogEnd{})
+			s.own("t1")
+			s.want("t1", 0)
+			s.h.endLogsAt(end)
+			s.beat()
+			s.want("t1", 0)
+			s.stop()
+		}
+		s.own("t1")
+		s.want("t1", -1)
+	})
+}
+
+func TestRecordsAfterTheStartOfARebalanceUseUpNoStart(t *testing.T) {
+	withSubscriber(t, []string{classicNames}, func(_ *testing.T, s *subscriber) {
+		s.h.createTopic("t1", 1)
+		s.own("t1")
+		s.want("t1", 0)
+		var answer func([]LogEnd)
+		s.h.ends = func(_ []deliverystate.Backlog, done func([]LogEnd)) { answer = done }
+		s.beat()
+		second := &kmsg.JoinGroupRequest{Version: 3, Group: "g", ProtocolType: "consumer", SessionTimeoutMillis: 30_000, RebalanceTimeoutMillis: 30_000,
+			Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: (&kmsg.ConsumerMemberMetadata{Topics: s.topics()}).AppendTo(nil)}}}
+		s.h.svc.JoinGroup(Caller{}, second, func(*kmsg.JoinGroupResponse) {})
+		synctest.Wait()
+		answer([]LogEnd{{Offset: 100}})
+		synctest.Wait()
+		s.join()
+		s.want("t1", 0)
+	})
+}
+
+// With a cooperative assignor, a member keeps its partition in a rebalance, and does not fetch the offset again.
+func TestStartIsUsedUpInALaterGeneration(t *testing.T) {
+	withSubscriber(t, []string{classicNames}, func(_ *testing.T, s *subscriber) {
+		s.h.createTopic("t1", 1)
+		s.own("t1")
+		s.want("t1", 0)
+		s.join()
+		s.beat()
+		s.join()
+		s.want("t1", -1)
+	})
+}
+
+func TestSkippedRecordsAreLoggedOnce(t *testing.T) {
+	withSubscriber(t, []string{classicNames, consumerNames}, func(t *testing.T, s *subscriber) {
+		core, logged := observer.New(zap.WarnLevel)
+		s.h.svc.rt.Look(s.h.svc.PartitionOf("g"), func(sh *shard) { sh.logger = zap.New(core) })
+		s.commit("t", 0, 7)
+		s.h.starts = map[ids.TopicPartition]ids.Offset{{Topic: "t"}: 10}
+		s.want("t", 10, -1, -1, -1) // a monitor asks for the stopped group
+		s.h.starts[ids.TopicPartition{Topic: "t"}] = 20
+		s.join()
+		for range 3 {
+			s.want("t", 20, -1, -1, -1)
+			s.idle(sweepMs)
+		}
+		want := map[string]any{"group": "g", "topic": "t", "partition": int32(0), "offset": int64(7), "records": int64(13)}
+		if all := logged.All(); len(all) != 1 || !maps.Equal(all[0].ContextMap(), want) {
+			t.Fatalf("logged %v", all)
+		}
 	})
 }
 
@@ -340,6 +427,7 @@ func TestSecondSubscriptionGetsNoSecondStart(t *testing.T) {
 			s.extra = []string{"young"}
 			s.own("young")
 			s.want("young", want)
+			s.beat()
 			s.extra, s.assignment = nil, nil
 			s.join()
 			s.idle(8 * dayMs)
@@ -354,6 +442,7 @@ func TestMonitorUsesUpNoStartBeforeTheAssignment(t *testing.T) {
 		s.join()
 		s.own("t1")
 		s.want("t1", 0)
+		s.beat()
 		s.join()
 		s.want("t1", -1)
 	})
@@ -365,6 +454,7 @@ func TestFirstCommitKeepsTheOtherStarts(t *testing.T) {
 		s.h.createTopic("t1", 2)
 		s.own("t1")
 		s.want("t1", 0, 0)
+		s.beat()
 		req := commitOf("g", "t1", 8, 5)
 		req.MemberID, req.Generation, req.Topics[0].Partitions[0].Partition = s.id, s.epoch, 1
 		s.must("commit", ask(s.h.svc.OffsetCommit, req).Topics[0].Partitions[0].ErrorCode)

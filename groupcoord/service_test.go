@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
 
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/groupcoord/modern"
 	"github.com/gregorbroker/gregor/groupcoord/runtime/runtimetest"
 	"github.com/gregorbroker/gregor/protocol/frame"
@@ -34,6 +35,7 @@ type testCoordinator struct {
 	policy    Policy
 	createdAt map[string]ids.Offset // see createTopic
 	starts    map[ids.TopicPartition]ids.Offset
+	ends      func([]deliverystate.Backlog, func([]LogEnd)) // replaces logEndsAt100
 }
 
 // catalog contains topics by name. It implements Topics.
@@ -75,7 +77,7 @@ func newTestCoordinator(change func(*Config)) *testCoordinator {
 	}
 	var mu sync.Mutex
 	last := 0
-	h.svc = New(Options{Config: cfg, Log: h.log, Topics: h.topics, Image: h.image, Share: ShareOptions{States: h.states}, LogEnds: logEndsAt100, LogStarts: h.logStarts, Policy: func(string) Policy { return h.policy }, Clock: h.clock, Logger: zap.NewNop(), NewUUID: func() string {
+	h.svc = New(Options{Config: cfg, Log: h.log, Topics: h.topics, Image: h.image, Share: ShareOptions{States: h.states}, LogEnds: h.logEnds, LogStarts: h.logStarts, Policy: func(string) Policy { return h.policy }, Clock: h.clock, Logger: zap.NewNop(), NewUUID: func() string {
 		mu.Lock()
 		defer mu.Unlock()
 		last++

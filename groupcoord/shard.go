@@ -40,6 +40,9 @@ type shard struct {
 	overdue       overdueOffsets
 	loggedUnknown map[int16]struct{} // record types for which a skipped record was already logged
 
+	loggedGaps      map[gap]bool
+	loggedGapsSince int64 // ms
+
 	groupsPart, membersPart fair.Part
 	modernMembers           int // this shard's part of counters.modernMembers
 }

@@ -49,6 +49,23 @@ func (g *Group) Assignments() func(modern.Topic, int32) int32 {
 	}
 }
 
+// Reads returns a function that reports whether a member owns a partition. No member does during a rebalance.
+func (g *Group) Reads(memberID string) func(modern.Topic, int32) bool {
+	var a kmsg.ConsumerMemberAssignment
+	if m := g.members.byID[memberID]; m == nil || g.state != Stable || a.ReadFrom(m.Assignment) != nil {
+		a.Topics = nil
+	}
+	owned := map[ids.TopicPartition]bool{}
+	for _, t := range a.Topics {
+		for _, p := range t.Partitions {
+			owned[ids.TopicPartition{Topic: t.Topic, Partition: p}] = true
+		}
+	}
+	return func(t modern.Topic, partition int32) bool {
+		return owned[ids.TopicPartition{Topic: t.Name, Partition: partition}]
+	}
+}
+
 func (g *Group) ownedPartitions() map[ids.TopicPartition]int32 {
 	owned := map[ids.TopicPartition]int32{}
 	for m := g.members.first; m != nil && g.protocolType == consumerType; m = m.next {

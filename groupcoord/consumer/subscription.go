@@ -61,6 +61,18 @@ func (g *Group) Assignments() func(modern.Topic, int32) int32 {
 	}
 }
 
+// Reads returns a function that reports whether a running member owns a partition, and was not told to revoke it.
+func (g *Group) Reads(memberID string) func(modern.Topic, int32) bool {
+	m := g.Member(memberID)
+	return func(t modern.Topic, partition int32) bool {
+		if m == nil || m.Epoch <= 0 {
+			return false
+		}
+		_, isAssigned := m.Assigned.epoch(t.ID, partition)
+		return isAssigned
+	}
+}
+
 // MemberWritten must be called after this coordinator has written and replayed a member's metadata. `at` is the version of
 // the current metadata image. A member without an epoch has just joined. A classic member may instead come from a
 // converted group, so its time remains unknown.

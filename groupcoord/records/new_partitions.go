@@ -55,7 +55,7 @@ func (v *NewPartitionsKey) ReadFrom(version int16, src []byte) error {
 // FetchedStart is an element of NewPartitionsValue.Fetched.
 type FetchedStart struct {
 	Partition int32
-	// The epoch or generation in which the partition was assigned.
+	// The epoch or generation of the assignment during which the partition had records, or 0 if none was found yet.
 	AssignedIn int32
 }
 

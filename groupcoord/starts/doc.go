@@ -24,6 +24,7 @@
 // # Invariants
 //
 //   - A partition stops being new when the group has an offset in it, or when a request deletes its offset.
-//   - In a group without any offset, it also stops being new when the assignment ends in which its start was fetched.
+//   - In a group without any offset, it also stops being new when its start was fetched, and an assignment ends during
+//     which it had records. The member of an empty partition has nothing to commit, so it may still need the start.
 //   - Each partition is compared once. A member's time is less exact after a load, and must not change the result.
 package starts

@@ -45,6 +45,18 @@ func (x *Table) Groups() []string {
 	return slices.Compact(all)
 }
 
+// AwaitingRecords returns the partitions whose starts the group has fetched, and in which no record was found yet.
+func (x *Table) AwaitingRecords(group string) (out []ids.TopicIDPartition) {
+	for _, e := range x.groups[group] {
+		for _, f := range e.Fetched {
+			if f.AssignedIn == 0 {
+				out = append(out, ids.TopicIDPartition{Topic: e.TopicID, Partition: f.Partition})
+			}
+		}
+	}
+	return out
+}
+
 // OldestJoin returns a version of the metadata image before which no present member of a group has joined.
 func (x *Table) OldestJoin(group string) (version ids.Offset, isKnown bool) {
 	version, isKnown = x.oldest[group]

@@ -137,7 +137,7 @@ func (v *View) current(t modern.Topic) entry {
 	}
 	isUsed := map[int32]bool{}
 	for _, f := range e.Fetched {
-		isUsed[f.Partition] = f.AssignedIn != v.AssignedIn(t, f.Partition)
+		isUsed[f.Partition] = f.AssignedIn != 0 && f.AssignedIn != v.AssignedIn(t, f.Partition)
 	}
 	e.Fetched = slices.DeleteFunc(e.Fetched, func(f records.FetchedStart) bool { return isUsed[f.Partition] })
 	e.New = slices.DeleteFunc(e.New, func(p int32) bool { return isUsed[p] || v.Offsets.InPartition(t, p) })
@@ -185,8 +185,8 @@ func (v *View) Update(topics []string) (out []runtime.Record) {
 	return append(out, moved...) // last, so that they replace other records for their names
 }
 
-// Fetch returns the record that must be stored before an OffsetFetch gets the starts of these partitions. The start remains
-// valid during the assignment, because a client may ask again, and a monitor may ask first.
+// Fetch returns the record that must be stored before an OffsetFetch gets the starts of these partitions. A fetched start
+// remains valid until HasRecords limits it.
 func (v *View) Fetch(t modern.Topic, partitions []int32) []runtime.Record {
 	if !slices.ContainsFunc(partitions, func(p int32) bool { return !v.Offsets.InPartition(t, p) }) {
 		return nil // the usual request must not cost the topic's other partitions
@@ -199,12 +199,24 @@ func (v *View) Fetch(t modern.Topic, partitions []int32) []runtime.Record {
 		if _, isNew := slices.BinarySearch(e.New, p); !isNew {
 			continue
 		}
-		if epoch := v.AssignedIn(t, p); epoch != 0 {
-			e.Fetched = append(e.Fetched, records.FetchedStart{Partition: p, AssignedIn: epoch})
+		if v.AssignedIn(t, p) != 0 {
+			e.Fetched = append(e.Fetched, records.FetchedStart{Partition: p})
 		}
 	}
-	slices.SortFunc(e.Fetched, func(a, b records.FetchedStart) int { return cmp.Compare(a.Partition, b.Partition) })
-	e.Fetched = slices.Compact(e.Fetched)
+	slices.SortStableFunc(e.Fetched, func(a, b records.FetchedStart) int { return cmp.Compare(a.Partition, b.Partition) })
+	e.Fetched = slices.CompactFunc(e.Fetched, func(a, b records.FetchedStart) bool { return a.Partition == b.Partition })
+	return v.store(t, e)
+}
+
+// HasRecords returns the record after which the fetched starts of the selected partitions end with their present assignments.
+// They remain valid until then, because a client may ask again, and a monitor may ask first.
+func (v *View) HasRecords(t modern.Topic, isSelected func(partition int32) bool) []runtime.Record {
+	e := v.current(t)
+	for i, f := range e.Fetched {
+		if isSelected(f.Partition) {
+			e.Fetched[i].AssignedIn = v.AssignedIn(t, f.Partition)
+		}
+	}
 	return v.store(t, e)
 }
 
