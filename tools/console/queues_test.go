@@ -78,7 +78,8 @@ func TestQueueIsCreatedWatchedAndRedriven(t *testing.T) {
 	form.submit("queue", "stopped", "topics", "mails", "from", "earliest", "retry-delay", "0s").confirm()
 	kafkaDispatch := kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
 		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "stopped",
-		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "gregor.share.order", Op: kmsg.IncrementalAlterConfigOpDelete}}}}}
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "gregor.share.order", Op: kmsg.IncrementalAlterConfigOpDelete},
+			{Name: "gregor.share.retry.backoff.ms", Op: kmsg.IncrementalAlterConfigOpDelete}, {Name: "gregor.share.queue", Op: kmsg.IncrementalAlterConfigOpDelete}}}}}
 	_, err := kafkaDispatch.RequestWith(c.ctx, c.cl) // otherwise the leader keeps the jobs that the member gives back
 	c.must(err)
 	c.work("stopped", 5, map[string]kgo.AckStatus{"good": kgo.AckAccept}).Close()
