@@ -300,7 +300,7 @@ func TestOldTimestampsAreKeptUnlessATestCountsFromThem(t *testing.T) {
 		rig.Until(t, "the topic's retention", func() bool { return startOf("set") > pass })
 	}
 	if startOf("kept") != 0 {
-		t.Fatal("the default retention has deleted the record")
+		t.Fatal("the retention has deleted a record that has just arrived")
 	}
 	_, err := admin.AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{Name: "gregor.retention.from.arrival", Value: new("false")}})
 	must(t, err)
