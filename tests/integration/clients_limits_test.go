@@ -245,8 +245,7 @@ func TestApplicationWithoutStateIsAdmitted(t *testing.T) {
 
 func TestPartitionsOfQueuesCountForTheirCreator(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
-		const baselineBytes = 410 + len("jobs")
-		const groupBytes, partitionBytes, partitions = 3000 + len("careless01") + baselineBytes, 1000, 20
+		const groupBytes, partitionBytes, partitions = 3000 + len("careless01"), 1000, 20
 		c, _ := startCoordinators(t, map[string]string{stateLimit: fmt.Sprint(16 * (groupBytes + partitions*partitionBytes)), "gregor.topic.undelete.ms": "0"})
 		c.CreateTopic("jobs", nil, slices.Repeat([][]int32{{1}}, partitions)...)
 		join := func(name string, n int) error {
