@@ -228,13 +228,13 @@ func (b *Broker) Publish(d *image.Delta, img *image.Image) {
 	defer b.progress.begin()()
 	b.config.Update(img)                  // before the image, because responses are cached by image
 	b.replicas.ApplyMirrorSources(d, img) // before the image, because clients rely on the value that they see
+	b.holds.Apply(d, img)                 // before the image, because a client that has seen a new queue expects its holds
 	b.image.Store(img)
 	b.reach.publish(d, img)
 	if d.Cluster() != nil {
 		b.limitClientState(b.config.Now())
 	}
 	b.recordStops(d) // before the replicas, which take over the partitions of these brokers
-	b.holds.Apply(d, img)
 	b.replicas.Apply(d, img)
 	b.groups.Apply(d, img)
 	b.shares.Apply(d, img)

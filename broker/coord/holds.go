@@ -69,7 +69,7 @@ func (h *Holds) Start() {
 // Close ends the polls.
 func (h *Holds) Close() { h.cancel() }
 
-// Apply must precede the replicas' Apply, so that no topic appears before its holds.
+// Apply must be called before clients and replicas see the image.
 func (h *Holds) Apply(d *image.Delta, img *image.Image) {
 	if d.Configs() == nil {
 		return

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -24,19 +25,25 @@ const (
 	maxWantedHolds = 64
 	// holdsPerRequest is below the controller's limit of records.
 	holdsPerRequest = 5000
+	// plainGroupTimeout limits the wait for a group that is probably no queue.
+	plainGroupTimeout = time.Second
 )
 
 var errNoHolds = errors.New("the active controller stores no holds: upgrade it to this gregor")
 
-// Lacking returns those topics on which a queue has no hold yet. It returns none for other groups.
+// Lacking returns those topics on which a share group has no hold. Only the controller knows for sure whether the group
+// is a queue: a client that has just made it one may be faster than this broker's metadata.
 func (h *Holds) Lacking(group string, topics []ids.TopicID) []ids.TopicID {
 	stored := h.stored.Load()
-	return slices.DeleteFunc(topics, func(id ids.TopicID) bool { return !stored.Lacks(group, id) })
+	if !stored.IsQueue(group) && !h.Image().Cluster.StoreHolds() {
+		return nil
+	}
+	return slices.DeleteFunc(topics, func(id ids.TopicID) bool { return stored.Has(group, id) })
 }
 
 // Want places a missing hold in the background. It does not wait, and costs a lookup if the hold exists.
 func (h *Holds) Want(group string, topic ids.TopicID) {
-	if !h.stored.Load().Lacks(group, topic) {
+	if stored := h.stored.Load(); stored.Has(group, topic) || !stored.IsQueue(group) {
 		return
 	}
 	select {
@@ -51,7 +58,7 @@ func (h *Holds) placeWanted() {
 		case <-h.ctx.Done():
 			return
 		case w := <-h.wanted:
-			if err := h.send(w.Queue, h.Lacking(w.Queue, w.Topics), false); err != nil {
+			if err := h.send(holdsTimeout, w.Queue, h.Lacking(w.Queue, w.Topics), false); err != nil {
 				sleep.For(h.ctx, holdsRetry)
 			}
 		}
@@ -59,8 +66,13 @@ func (h *Holds) placeWanted() {
 }
 
 // Place waits until the holds are stored. A controller that cannot store any is no error, because it may stay for long.
+// A group that is no queue keeps working without a controller.
 func (h *Holds) Place(group string, topics []ids.TopicID) error {
-	if err := h.send(group, topics, false); !errors.Is(err, errNoHolds) {
+	timeout := holdsTimeout
+	if !h.stored.Load().IsQueue(group) {
+		timeout = plainGroupTimeout
+	}
+	if err := h.send(timeout, group, topics, false); !errors.Is(err, errNoHolds) && h.stored.Load().IsQueue(group) {
 		return err
 	}
 	return nil
@@ -86,17 +98,17 @@ func (h *Holds) migrate(img *image.Image) {
 		}
 	}
 	for _, queue := range unmarked {
-		if h.send(queue, slices.Collect(maps.Keys(topics[queue])), true) != nil {
+		if h.send(holdsTimeout, queue, slices.Collect(maps.Keys(topics[queue])), true) != nil {
 			return
 		}
 	}
 }
 
-func (h *Holds) send(queue string, topics []ids.TopicID, migrates bool) error {
+func (h *Holds) send(timeout time.Duration, queue string, topics []ids.TopicID, migrates bool) error {
 	for len(topics) > 0 || migrates {
 		n := min(len(topics), holdsPerRequest)
 		isLast := n == len(topics)
-		if err := h.request(extensions.HoldRequest{Queue: queue, Topics: topics[:n], Migrates: migrates && isLast}); err != nil {
+		if err := h.request(timeout, extensions.HoldRequest{Queue: queue, Topics: topics[:n], Migrates: migrates && isLast}); err != nil {
 			h.warn(queue, err)
 			return err
 		}
@@ -110,13 +122,13 @@ func (h *Holds) send(queue string, topics []ids.TopicID, migrates bool) error {
 
 // warn is silent about an unmarked queue, which holds its topics without a stored hold.
 func (h *Holds) warn(queue string, err error) {
-	if h.ctx.Err() == nil && !slices.Contains(h.stored.Load().Unmarked(), queue) {
+	if stored := h.stored.Load(); h.ctx.Err() == nil && stored.IsQueue(queue) && !slices.Contains(stored.Unmarked(), queue) {
 		h.logger.Warn("The hold of a queue is not stored, so retention may delete its unfinished jobs", zap.String("group", queue), zap.Error(err))
 	}
 }
 
-func (h *Holds) request(asked extensions.HoldRequest) error {
-	ctx, cancel := context.WithTimeout(h.ctx, holdsTimeout)
+func (h *Holds) request(timeout time.Duration, asked extensions.HoldRequest) error {
+	ctx, cancel := context.WithTimeout(h.ctx, timeout)
 	defer cancel()
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	req.Version = 1

@@ -109,8 +109,8 @@ func (s *Stored) HasQueues() bool { return len(s.queues) > 0 }
 // Unmarked returns the queues that await their migration, sorted.
 func (s *Stored) Unmarked() []string { return slices.Sorted(maps.Keys(s.unmarked)) }
 
-// Lacks reports whether a group is a queue without a hold on a topic.
-func (s *Stored) Lacks(group string, topic ids.TopicID) bool {
-	_, exists := s.byID[topic][group]
-	return !exists && s.queues[group]
+// Has reports whether a queue has a hold on the topic with this id.
+func (s *Stored) Has(queue string, topic ids.TopicID) bool {
+	_, exists := s.byID[topic][queue]
+	return exists
 }

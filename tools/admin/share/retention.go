@@ -115,7 +115,6 @@ func ChangeSettings(ctx context.Context, cl *kgo.Client, edit config.Edit) error
 		return config.Change(ctx, cl, edit.Resource, edit.Set, edit.Remove)
 	}
 	own, _ := g.settings(ctx)
-	// The coordinator knows of the queue when it has replied.
 	if err := config.Change(ctx, g.coordinator, edit.Resource, edit.Set, edit.Remove); err != nil || configs.IsQueue(own) {
 		return err
 	}
