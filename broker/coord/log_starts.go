@@ -46,6 +46,9 @@ func (s *logStarts) known(list []ids.TopicPartition) map[ids.TopicPartition]ids.
 			}
 		}
 	}
+	if len(led) == 0 {
+		return found
+	}
 	local := make(chan map[ids.TopicPartition]ids.Offset, 1)
 	go func() { local <- s.ends.listOffsets(context.Background(), s.ends.Node, led, replica.Earliest) }()
 	select {
