@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -18,7 +19,6 @@ import (
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/tools/admin"
 	"github.com/gregorbroker/gregor/tools/admin/config"
-	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 // maxWarnedRetention is a retention that stands for no limit.
@@ -47,11 +47,11 @@ func limitsOf(ctx context.Context, cl *kgo.Client, name, queue string) (l topicL
 		return l, err
 	}
 	holdKey, ignoredKey := prop.GregorRetentionHoldMs.Name(), prop.GregorRetentionHoldIgnoredQueues.Name()
-	heldMs, isKafka := strconv.ParseInt(topic[holdKey], 10, 64)
+	heldMs, holdErr := strconv.ParseInt(topic[holdKey], 10, 64)
 	isQueue := func(element string) bool { return queue != "" && strings.TrimSpace(element) == queue }
 	l.cause = fmt.Sprintf("because of its %s; 'gregor config set topic %s %[1]s=-1' keeps them", holdKey, name)
 	switch {
-	case isKafka != nil:
+	case holdErr != nil: // Apache Kafka has no such key
 		l.cause = fmt.Sprintf("because of its retention.ms; 'gregor config set topic %s retention.ms=-1' keeps all its records", name)
 	case slices.ContainsFunc(strings.Split(topic[ignoredKey], ","), isQueue):
 		heldMs, l.cause = 0, "because its "+ignoredKey+" names the queue"

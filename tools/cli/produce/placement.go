@@ -18,8 +18,8 @@ import (
 const sampleAge = time.Second
 
 // placement chooses the partitions of keys on a topic that may be compacted, so that a record replaces the key's last one.
-// It follows the partitioner that fits a sample of the topic, and refuses a key if none does. A user without
-// DESCRIBE_CONFIGS cannot tell whether the topic is compacted, and is refused only a tombstone.
+// It follows the partitioner that fits a sample of the topic, and refuses a key if none does. Without
+// DESCRIBE_CONFIGS, the cleanup policy is unknown. The placement then refuses only tombstones.
 type placement struct {
 	ctx        context.Context // of the command; parsers have none
 	cl         *kgo.Client
