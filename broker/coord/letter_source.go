@@ -16,9 +16,6 @@ import (
 	"github.com/gregorbroker/gregor/sharegroup/window"
 )
 
-// letterHeaders is the prefix of the headers that say where a dead letter is from, and why.
-const letterHeaders = "__dlq.errors."
-
 // packedLetterBytes is the size above which the letter of a compressed record is compressed at once. Many letters can
 // wait for their topic, while only a few of them read a large batch at a time.
 const packedLetterBytes = 1 << 20
@@ -55,7 +52,7 @@ func (l *letter) size() int {
 func (l *letter) copy(r *batch.Record, codec batch.Codec, now time.Time) {
 	l.key, l.value, l.codec, l.headers = r.Key, r.Value, codec, nil
 	for _, h := range r.Headers {
-		if !bytes.HasPrefix(h.Key, []byte(letterHeaders)) {
+		if !bytes.HasPrefix(h.Key, []byte(jobformat.LetterHeaders)) {
 			l.headers = append(l.headers, h)
 		}
 	}
@@ -75,7 +72,7 @@ func (l *letter) copy(r *batch.Record, codec batch.Codec, now time.Time) {
 
 // copyCut is like copy for a record that the scanner has cut. The letter is packed.
 func (l *letter) copyCut(it *batch.Scanner, now time.Time, maxBytes int) error {
-	c := batch.RecordCopy{Timestamp: now.UnixMilli(), DropPrefix: letterHeaders, Headers: l.origin, MaxBytes: maxBytes}
+	c := batch.RecordCopy{Timestamp: now.UnixMilli(), DropPrefix: jobformat.LetterHeaders, Headers: l.origin, MaxBytes: maxBytes}
 	v, err := it.CopyCut(c)
 	if errors.Is(err, batch.ErrTooLarge) {
 		l.lost = fmt.Errorf("%w, or than the broker can send: %w", errLetterTooLarge, err)
@@ -195,17 +192,20 @@ func (s *letterSource) needsRecords(v batch.View) bool {
 // origin returns the headers that describe the original record and the reason why it was rejected.
 func (s *letterSource) origin(l *window.DeadLetter, at ids.Offset) []batch.Header {
 	header := func(name, value string) batch.Header {
-		return batch.Header{Key: []byte(letterHeaders + name), Value: []byte(value)}
+		return batch.Header{Key: []byte(name), Value: []byte(value)}
 	}
 	out := []batch.Header{
-		header("topic", s.log.topic), header("partition", strconv.Itoa(int(s.key.Partition))), header("offset", strconv.FormatInt(int64(at), 10)),
-		header("group", s.key.Group), header("delivery.count", strconv.Itoa(int(l.Deliveries))),
+		header(jobformat.TopicHeader, s.log.topic),
+		header(jobformat.PartitionHeader, strconv.Itoa(int(s.key.Partition))),
+		header(jobformat.OffsetHeader, strconv.FormatInt(int64(at), 10)),
+		header(jobformat.GroupHeader, s.key.Group),
+		header(jobformat.DeliveriesHeader, strconv.Itoa(int(l.Deliveries))),
 	}
 	if text := l.Cause.Message(); text != "" {
-		out = append(out, header("message", text))
+		out = append(out, header(jobformat.MessageHeader, text))
 	}
-	if l.CauseStored { // the other letters are as in Kafka
-		out = append(out, header("cause", l.Cause.String()))
+	if l.CauseStored {
+		out = append(out, header(jobformat.CauseHeader, l.Cause.String()))
 	}
-	return out
+	return append(out, header(jobformat.TopicIDHeader, s.key.TopicID.String()))
 }

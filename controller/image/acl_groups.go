@@ -12,7 +12,8 @@ func GroupsFeature(claim string) string { return extensions.ACLGroups(claim).Fea
 
 // RegisteredFeatures returns the features in the registration of a node with this value of gregor.acl.groups.claim.
 func RegisteredFeatures(claim string) []VersionRange {
-	features := append(SupportedFeatures(), VersionRange{extensions.Renames.Feature(), 0, 1}, VersionRange{extensions.StoresHolds.Feature(), 0, 1})
+	features := append(SupportedFeatures(), VersionRange{extensions.Renames.Feature(), 0, 1}, VersionRange{extensions.StoresHolds.Feature(), 0, 1},
+		VersionRange{extensions.SteersQueues.Feature(), 0, 1})
 	if claim == "" {
 		return features
 	}

@@ -74,10 +74,13 @@ func appendHolds(list []Hold, queue string, values map[string]string) []Hold {
 }
 
 // StoreHolds reports whether each registered broker asks for the holds of the queues that it serves.
-func (c *Cluster) StoreHolds() bool {
+func (c *Cluster) StoreHolds() bool { return c.AllSupport(extensions.StoresHolds) }
+
+// AllSupport reports whether each registered broker has a capability.
+func (c *Cluster) AllSupport(capability extensions.Capability[extensions.Registration]) bool {
 	all := true
 	c.EachBroker(func(b *Broker) bool {
-		all = extensions.Supports(b.Registration(), extensions.StoresHolds)
+		all = extensions.Supports(b.Registration(), capability)
 		return all
 	})
 	return all

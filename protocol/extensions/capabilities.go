@@ -38,6 +38,8 @@ var (
 	Gregor = Capability[Registration]{sign{prefix: GregorPrefix}}
 	// StoresHolds means that the broker asks the controller for the holds of queues, and knows gregor.share.queue.
 	StoresHolds = Capability[Registration]{sign{feature: "gregor.holds"}}
+	// SteersQueues means that the broker pauses queues, stores their redrives, and shows dead letters only to the readers of their jobs.
+	SteersQueues = Capability[Registration]{sign{feature: "gregor.queues"}}
 	// GregorPeer means that the broker at the other end of a connection runs gregor, and not Apache Kafka.
 	GregorPeer = Capability[Peer]{sign{tag: MarkerFenceTag.number}}
 	// Renames means that a broker keeps the logs and the transactions of a topic that RenameTag renames.

@@ -308,6 +308,8 @@ type ShareSnapshotValue struct {
 	Checkpoint []byte // tag 10000
 	// Only gregor writes this field. It has the deliverystate.Epochs of the log to which the offsets refer.
 	LogEpochs []byte // tag 10001
+	// Only gregor writes this field. It has the deliverystate.Failures.
+	Failures []byte // tag 10002
 }
 
 // Default sets every field to its default value. Records of versions without a field have this value.
@@ -353,6 +355,12 @@ func (v *ShareSnapshotValue) appendTags(dst []byte, _ int16) []byte {
 			return wire.AppendCompactBytes(dst, v.LogEpochs)
 		})
 	}
+	if len(v.Failures) > 0 {
+		dst[count]++
+		dst = wire.AppendTag(dst, 10002, func(dst []byte) []byte {
+			return wire.AppendCompactBytes(dst, v.Failures)
+		})
+	}
 	return dst
 }
 
@@ -373,6 +381,8 @@ func (v *ShareSnapshotValue) read(r *wire.Reader, version int16) {
 			v.Checkpoint = r.Bytes(true)
 		case tag == 10001:
 			v.LogEpochs = r.Bytes(true)
+		case tag == 10002:
+			v.Failures = r.Bytes(true)
 		default:
 			return false
 		}
@@ -485,6 +495,8 @@ type ShareUpdateValue struct {
 	StateBatches          []UpdateBatch
 	// Only gregor writes this field, for groups with scheduled jobs. It has a deliverystate.Checkpoint.
 	Checkpoint []byte // tag 10000
+	// Only gregor writes this field. It has the changes of the deliverystate.Failures.
+	Failures []byte // tag 10002
 }
 
 // Default sets every field to its default value. Records of versions without a field have this value.
@@ -521,6 +533,12 @@ func (v *ShareUpdateValue) appendTags(dst []byte, _ int16) []byte {
 			return wire.AppendCompactBytes(dst, v.Checkpoint)
 		})
 	}
+	if len(v.Failures) > 0 {
+		dst[count]++
+		dst = wire.AppendTag(dst, 10002, func(dst []byte) []byte {
+			return wire.AppendCompactBytes(dst, v.Failures)
+		})
+	}
 	return dst
 }
 
@@ -536,6 +554,8 @@ func (v *ShareUpdateValue) read(r *wire.Reader, version int16) {
 			v.DeliveryCompleteCount = r.Int32()
 		case tag == 10000:
 			v.Checkpoint = r.Bytes(true)
+		case tag == 10002:
+			v.Failures = r.Bytes(true)
 		default:
 			return false
 		}
