@@ -76,6 +76,7 @@ func (s *Service) DescribeShareGroupOffsets(req *kmsg.DescribeShareGroupOffsetsR
 type shareOffsets struct {
 	bad        *modern.Refusal
 	partitions []sharePartition // all partitions of a topic are next to each other
+	readsWhole bool             // the request asks for more than the summaries of the states
 }
 
 // sharePartition is a partition together with the state that a share group has for it.
@@ -85,13 +86,14 @@ type sharePartition struct {
 	partition  int32
 	state      deliverystate.State
 	unfinished deliverystate.Backlog
+	whole      *deliverystate.State // nil unless the state was read with its batches
 	end        LogEnd
 }
 
 // requestedOffsets returns the partitions that the request names. If the request names no topics, it
 // returns all partitions for which the group has a state.
 func (sh *shard) requestedOffsets(req *kmsg.DescribeShareGroupOffsetsRequestGroup) *shareOffsets {
-	d := &shareOffsets{}
+	d := &shareOffsets{readsWhole: extensions.FailuresTag.In(&req.UnknownTags) || deliverystate.StateTag.In(&req.UnknownTags)}
 	named := frame.Repeats[ids.TopicPartition]{}
 	for _, t := range req.Topics {
 		id, _ := sh.s.topics.IDOf(t.Topic)
@@ -128,24 +130,27 @@ func (s *Service) readShareOffsets(group string, d *shareOffsets, done func(*sha
 			continue
 		}
 		key := deliverystate.Key{Group: group, TopicID: p.id, Partition: p.partition}
-		s.readShareState(key, p, func() { all.set(i, struct{}{}) })
+		s.readShareState(key, p, d.readsWhole, func() { all.set(i, struct{}{}) })
 	}
 }
 
 // readShareState reads the summary of a state. If records after its start offset are finished, it also reads which.
-func (s *Service) readShareState(key deliverystate.Key, p *sharePartition, done func()) {
+func (s *Service) readShareState(key deliverystate.Key, p *sharePartition, readsWhole bool, done func()) {
 	s.share.States.ReadSummary(key, ids.NoEpoch, func(summary deliverystate.State, err *kerr.Error) {
 		if err == nil {
 			p.state, p.unfinished = summary, summary.Backlog(key)
 		}
-		if p.state.DeliveryCompleteCount <= 0 {
+		if p.state.DeliveryCompleteCount <= 0 && !readsWhole {
 			done()
 			return
 		}
 		s.share.States.Read(key, ids.NoEpoch, func(state deliverystate.State, err *kerr.Error) {
 			if err == nil {
 				state.Epochs = summary.Epochs // another broker returns them only with the summary
-				p.unfinished = state.Backlog(key)
+				p.unfinished, p.whole = state.Backlog(key), &state
+			}
+			if err != nil && readsWhole && err.Code != kerr.InvalidRequest.Code { // that code means that there is no state
+				p.end.Err = err
 			}
 			done()
 		})
@@ -156,7 +161,7 @@ func (s *Service) readLogEnds(d *shareOffsets, done func(*shareOffsets)) {
 	var asked []deliverystate.Backlog
 	var at []*sharePartition
 	for i := range d.partitions {
-		if p := &d.partitions[i]; p.state.HasLag() {
+		if p := &d.partitions[i]; p.state.HasLag() && p.end.Err == nil {
 			asked, at = append(asked, p.unfinished), append(at, p)
 		}
 	}
@@ -195,6 +200,12 @@ func (d *shareOffsets) describe(asked *kmsg.DescribeShareGroupOffsetsRequestGrou
 		}
 		if wantsRanges && p.state.HasLag() && p.end.TruncatedStart == nil {
 			extensions.UnfinishedTag.Set(&entry.UnknownTags, p.unfinishedRanges())
+		}
+		if p.whole != nil && extensions.FailuresTag.In(&asked.UnknownTags) {
+			extensions.FailuresTag.Set(&entry.UnknownTags, p.whole.Failures)
+		}
+		if p.whole != nil && p.end.TruncatedStart == nil && deliverystate.StateTag.In(&asked.UnknownTags) {
+			deliverystate.StateTag.Set(&entry.UnknownTags, *p.whole)
 		}
 		t.Partitions = append(t.Partitions, entry)
 	}

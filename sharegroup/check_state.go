@@ -21,6 +21,7 @@ type stateCheck struct {
 	next    map[string]bool // members that came after the running check had begun
 	usedAt  int64           // time of the last fetch, in ms
 	end     ids.Offset      // Partition.storedEnd when the running check began
+	version int64           // failedJobs.storedVersion at that time
 }
 
 func (c *stateCheck) delays(member string) bool { return c.current[member] || c.next[member] }
@@ -64,6 +65,7 @@ func (p *Partition) Current() *Partition {
 func (p *Partition) checkState() {
 	c := &p.check
 	c.running, c.current, c.next, c.end = true, c.next, nil, p.storedEnd
+	c.version = p.failed.storedVersion
 	p.service.States.Read(p.key, p.leader, p.stateRead)
 }
 
@@ -82,7 +84,9 @@ func (p *Partition) stateRead(s deliverystate.State, err *kerr.Error) {
 	p.mu.Lock()
 	// Two resets can have the same epoch, and Apache Kafka reuses those of a deleted group, so the offsets count too.
 	// The start offset may also be the same, because a record that waits keeps it from moving.
-	replaced := s.StateEpoch != p.stateEpoch || s.StartOffset < p.storedStart || s.StartOffset > p.window.Start() || max(endOf(&s), s.Checkpoint.Limit()) < p.check.end
+	differs := s.StartOffset < p.storedStart || s.StartOffset > p.window.Start() || max(endOf(&s), s.Checkpoint.Limit()) < p.check.end
+	mayLackRedrive := p.check.version != p.failed.version
+	replaced := s.StateEpoch != p.stateEpoch || differs && !mayLackRedrive
 	p.mu.Unlock()
 	if err == nil && replaced || err != nil && err.Code == kerr.InvalidRequest.Code { // the state is deleted
 		err = kerr.FencedStateEpoch

@@ -20,6 +20,7 @@ type LetterWrite struct {
 	Key      deliverystate.Key
 	Leader   ids.LeaderEpoch
 	Letters  []window.DeadLetter // by offset
+	Redrive  int64               // failures.State.Redrive
 	Failures int                 // attempts in a row that have failed
 	WaitedMs int64               // time for which letters have waited and none was finished
 	Last     bool                // no attempt follows, because the group's offsets were changed or deleted
@@ -31,6 +32,13 @@ type LetterResult struct {
 	Finished      []window.DeadLetter
 	Written, Lost int64 // numbers of records
 	Err           error // why other records are not finished
+	Batches       []WrittenLetters
+}
+
+// WrittenLetters describes a batch in the dead-letter topic.
+type WrittenLetters struct {
+	LogStart, From, To ids.Offset // To is exclusive
+	Waiting            int64      // the letters that count for failures.Waiting
 }
 
 // letterQueue is the state of a partition's attempts to write dead letters.
@@ -57,6 +65,7 @@ func (p *Partition) writeDeadLetters() {
 // attemptLetters starts an attempt if letters wait. The caller holds p.mu.
 func (p *Partition) attemptLetters() {
 	w := LetterWrite{Key: p.key, Leader: p.leader, Failures: p.letters.failures, WaitedMs: p.service.Clock() - p.letters.since, Last: p.stale.Load()}
+	w.Redrive = p.failed.Redrive
 	if p.err == nil && !p.resigned.Load() || w.Last { // otherwise the next leader writes them
 		w.Letters = p.window.DeadLetters()
 	}
@@ -73,6 +82,7 @@ func (p *Partition) archive(r LetterResult) {
 	p.counters.deadLetters.Add(r.Written)
 	p.counters.lostDeadLetters.Add(r.Lost)
 	p.mu.Lock()
+	p.failed.noteLetters(r.Batches)
 	if changes := p.window.Archive(r.Finished); len(changes) > 0 && p.err == nil {
 		p.store(deliverystate.Combine(nil, changes, ids.NoOffset), func(error) {})
 	}

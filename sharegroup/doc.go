@@ -14,7 +14,8 @@
 //
 // Invariants:
 //   - A leader locks a record for one member at a time, and does not deliver a record again that it knows to be
-//     accepted.
+//     accepted, unless a redrive returns it.
+//   - One write returns the jobs of a redrive and marks their letters (failed_jobs.go).
 //   - At most one committed transaction accepts a record (groupcoord/claims).
 //   - A record that needs a dead letter leaves the window only when the letter is stored, or its loss is logged.
 //   - A change wakes only one of the members that wait for a partition, but no record stays available while one waits.

@@ -71,7 +71,7 @@ func (p *Partition) readKeys(s *window.Settings, log KeyReader) (atEnd bool, err
 			return true, nil
 		}
 		p.mu.Lock()
-		if p.err == nil {
+		if p.err == nil && p.needsNoKeyBefore(from, s) {
 			p.window.AddKeys(part.Keys, max(part.End, part.LogStart))
 			if p.truncate(part.LogStart) {
 				p.store(nil, func(error) {})
@@ -80,6 +80,12 @@ func (p *Partition) readKeys(s *window.Settings, log KeyReader) (atEnd bool, err
 		p.mu.Unlock()
 	}
 	return false, nil
+}
+
+// needsNoKeyBefore is false if a redrive has returned earlier records during a read of keys. The caller holds p.mu.
+func (p *Partition) needsNoKeyBefore(from ids.Offset, s *window.Settings) bool {
+	first, _ := p.window.MissingKeys(s)
+	return first >= from
 }
 
 // nextInOrder is like next, but first reads keys, and more of them while all known records are blocked. The result

@@ -54,10 +54,11 @@ type Partition struct {
 	storedStart ids.Offset // the highest start offset that is known to be stored
 	storedEnd   ids.Offset // the highest result of endOf that is known to be stored
 	writes      int        // unfinished writes of the state
-	numbered    bool       // writes have a sequence, because the group has parked records at some time
+	numbered    bool       // writes have a sequence, because the group has parked or redriven records at some time
 	sequence    int64      // of the loaded state
 	check       stateCheck
 	letters     letterQueue
+	failed      failedJobs
 	claims      claimRequests
 	order       keyOrder
 	delays      retryDelays
@@ -152,6 +153,7 @@ func (p *Partition) open(state *deliverystate.State, claimed []claims.Claim) {
 		p.err, p.window, p.stateEpoch, p.storedStart = nil, window.New(state), state.StateEpoch, state.StartOffset
 		p.check.usedAt, p.storedEnd = p.service.Clock(), endOf(state)
 		p.sequence, p.numbered = state.Checkpoint.Sequence, state.Checkpoint != deliverystate.Checkpoint{}
+		p.failed.State = state.Failures
 		p.restoreClaims(claimed)
 		p.loadedAt, p.movedAt = p.check.usedAt, p.check.usedAt
 		p.window.Resume(&s, p.check.usedAt)
@@ -280,7 +282,7 @@ func (p *Partition) acquire(r *window.Request, s *window.Settings, from ids.Offs
 		if !p.window.Busy() && !p.window.HasRetries() {
 			p.movedAt = r.Now
 		}
-		got, skipped = p.window.Acquire(r, s, from, records.Batches)
+		got, skipped = p.window.Acquire(r, s, from, p.exemptReturned(records.Batches, s))
 	}
 	if len(got) > 0 {
 		p.setTimer(r.Now + s.LockMs)
@@ -308,6 +310,7 @@ func (p *Partition) acquire(r *window.Request, s *window.Settings, from ids.Offs
 // truncate finishes the records before the start of the log, and reports whether the window has changed. The caller holds p.mu.
 func (p *Partition) truncate(logStart ids.Offset) bool {
 	first := p.window.Start()
+	p.noteLogStart(logStart)
 	changed, lost := p.window.Truncate(logStart)
 	if lost > 0 {
 		p.counters.deleted.Add(lost)
@@ -386,7 +389,7 @@ func (p *Partition) store(changes []deliverystate.Batch, done func(error)) {
 		p.movedAt = p.service.Clock()
 	}
 	p.countGivenUp()
-	state := p.window.Update(changes)
+	state, version := p.nextWrite(changes), p.failed.version
 	if state.StateEpoch, state.LeaderEpoch = p.stateEpoch, p.leader; p.numbered {
 		state.Checkpoint.Sequence = p.service.nextSequence(p.sequence)
 	}
@@ -405,6 +408,7 @@ func (p *Partition) store(changes []deliverystate.Batch, done func(error)) {
 		} else if checkpoint {
 			p.window.CheckpointFailed()
 		}
+		p.failed.written(&state, version, err == nil)
 		p.writeDeadLetters()
 		p.mu.Unlock()
 		p.service.dropIfUnused(p)

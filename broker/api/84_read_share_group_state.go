@@ -6,6 +6,7 @@ import (
 
 	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/conn"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -37,6 +38,9 @@ func newReadShareGroupState(all ShareStates, access *Authorizer) Handle {
 						out.StateEpoch, out.StartOffset, out.StateBatches = s.StateEpoch, int64(s.StartOffset), readBatches(s.Batches)
 						if s.Checkpoint != (deliverystate.Checkpoint{}) {
 							deliverystate.CheckpointTag.Set(&out.UnknownTags, s.Checkpoint)
+						}
+						if !s.Failures.IsZero() {
+							extensions.FailuresTag.Set(&out.UnknownTags, s.Failures)
 						}
 					}
 					g.done()

@@ -87,6 +87,7 @@ func (s *Server) serveCalls(p Parts) {
 	serveLogCalls(&p)
 	serveOwnCalls(&p)
 	serveJobCalls(&p)
+	serveRedrive(&p)
 	serveShareCalls(&p)
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/protocol/jobformat"
 	"github.com/gregorbroker/gregor/sharegroup"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -72,12 +73,17 @@ func (d *DeadLetters) write(w *sharegroup.LetterWrite) sharegroup.LetterResult {
 	}
 	own := d.group(w.Key.Group)
 	topic := own[prop.ErrorsDeadletterqueueTopicName.Name()]
+	var id ids.TopicID
+	if t := d.Image().Topics.ByName(topic); t != nil {
+		id = t.ID
+	}
 	b := &letterBatches{
 		source:   letterSource{log: &log{d.Replicas, source.TP().Topic}, key: w.Key, now: d.Now},
 		maxBytes: int(d.settingsOf(d.Image(), topic).Int(prop.MaxMessageBytes)),
-		send:     func(batch []byte) error { return d.send(w.Key, topic, batch) },
+		send:     func(batch []byte) (sharegroup.WrittenLetters, error) { return d.send(w.Key, topic, id, batch) },
 		takeTurn: func() func() { return d.turns.take(destination(w.Key, topic, d.Image().Topics.ByName(topic))) },
 	}
+	b.source.series = jobformat.Series{Topic: id, Redrive: w.Redrive}.String()
 	b.source.slots = replica.SlotsOf(source)
 	b.source.copies = strings.EqualFold(own[prop.ErrorsDeadletterqueueCopyRecordEnable.Name()], "true")
 	limit := d.Config().Long(prop.GregorShareDeadLettersTimeoutMs)
@@ -144,20 +150,20 @@ func destination(k deliverystate.Key, name string, topic *image.Topic) ids.Topic
 }
 
 // send sends a batch once to a dead-letter topic.
-func (d *DeadLetters) send(k deliverystate.Key, name string, batch []byte) error {
+func (d *DeadLetters) send(k deliverystate.Key, name string, id ids.TopicID, batch []byte) (written sharegroup.WrittenLetters, _ error) {
 	// A batch may have waited for long, and another topic may have this name by now.
 	img := d.Image()
 	if err := d.checkTopic(img, name); err != nil {
-		return err
+		return written, err
 	}
 	topic := img.Topics.ByName(name)
-	if len(topic.Partitions) == 0 {
-		return kerr.UnknownTopicOrPartition
+	if len(topic.Partitions) == 0 || topic.ID != id {
+		return written, kerr.UnknownTopicOrPartition
 	}
 	tp := destination(k, name, topic)
 	node := topic.Partitions[tp.Partition].Leader
 	if node == ids.NoNode {
-		return kerr.LeaderNotAvailable
+		return written, kerr.LeaderNotAvailable
 	}
 	req := kmsg.NewPtrProduceRequest()
 	req.Version, req.Acks, req.TimeoutMillis = 9, -1, int32(letterTimeout.Milliseconds())
@@ -167,16 +173,17 @@ func (d *DeadLetters) send(k deliverystate.Key, name string, batch []byte) error
 	defer watch.stop()
 	resp, err := d.peers.do(ctx, node, req, tp)
 	if err != nil {
-		return err
+		return written, err
 	}
 	r, ok := resp.(*kmsg.ProduceResponse)
 	if !ok || len(r.Topics) != 1 || len(r.Topics[0].Partitions) != 1 {
-		return fmt.Errorf("broker %d did not answer for the partition", node)
+		return written, fmt.Errorf("broker %d did not answer for the partition", node)
 	}
-	if err := kerr.ErrorForCode(r.Topics[0].Partitions[0].ErrorCode); err != nil {
-		return fmt.Errorf("%v: %w", tp, err)
+	answer := &r.Topics[0].Partitions[0]
+	if err := kerr.ErrorForCode(answer.ErrorCode); err != nil {
+		return written, fmt.Errorf("%v: %w", tp, err)
 	}
-	return nil
+	return sharegroup.WrittenLetters{LogStart: ids.Offset(answer.LogStartOffset), From: ids.Offset(answer.BaseOffset)}, nil
 }
 
 // checkName returns an error if no topic with this name may have dead letters of the topic `source`.

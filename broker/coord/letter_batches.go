@@ -8,6 +8,7 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/protocol/jobformat"
 	"github.com/gregorbroker/gregor/sharegroup"
 	"github.com/gregorbroker/gregor/sharegroup/window"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -20,7 +21,7 @@ const letterBatchBytes = 1 << 19
 type letterBatches struct {
 	source   letterSource
 	maxBytes int // of a batch of the dead-letter topic
-	send     func(batch []byte) error
+	send     func(batch []byte) (sharegroup.WrittenLetters, error)
 	takeTurn func() (release func()) // see letterTurns
 	// needsCopies lets a letter wait if only its copy of the record prevents the write. Otherwise it loses the copy, as in Kafka.
 	needsCopies bool
@@ -146,7 +147,18 @@ func (b *letterBatches) sendBatch(list []letter, codec batch.Codec) error {
 		list[0].neededBytes = len(v) // the last attempt has only this letter
 		return errLetterTooLarge
 	}
-	return b.send(v)
+	written, err := b.send(v)
+	if err != nil {
+		return err
+	}
+	written.To = written.From + ids.Offset(len(list))
+	for i := range list {
+		if list[i].cause != jobformat.Skipped {
+			written.Waiting++
+		}
+	}
+	b.result.Batches = append(b.result.Batches, written)
+	return nil
 }
 
 // isRefusal reports whether the dead-letter topic has refused a batch because of its records. Another attempt would

@@ -26,6 +26,7 @@ var errRecordGone = errors.New("the record was deleted from its topic before it 
 type letter struct {
 	offset     ids.Offset
 	deliveries int16
+	cause      jobformat.Cause
 	noRecord   bool  // the offset needs no letter: it has a transaction marker, or is a gap of a compacted topic
 	lost       error // why the letter lacks the copy of its record
 	// neededBytes is the max.message.bytes for a letter that was too large, or 0. It is an estimate for a cut record.
@@ -94,7 +95,8 @@ func (l *letter) pack(now time.Time) {
 type letterSource struct {
 	log    *log
 	key    deliverystate.Key
-	copies bool // errors.deadletterqueue.copy.record.enable
+	series string // the value of jobformat.SeriesHeader
+	copies bool   // errors.deadletterqueue.copy.record.enable
 	slots  *batch.Slots
 	now    func() time.Time
 }
@@ -121,7 +123,7 @@ func (s *letterSource) read(wanted []window.DeadLetter, size, maxBytes int) (out
 		if err != nil && s.copies && !errors.Is(err, batch.ErrTooLarge) {
 			return nil, fmt.Errorf("read offset %d of %v: %w", at, s.log.tp(s.key.Partition), err)
 		}
-		l := letter{offset: at, deliveries: w.Deliveries, origin: s.origin(w, at)}
+		l := letter{offset: at, deliveries: w.Deliveries, cause: w.Cause, origin: s.origin(w, at)}
 		l.headers = l.origin
 		switch inBatch := v != nil && at >= v.BaseOffset(); {
 		case err != nil && s.copies: // another attempt would lack the memory too
@@ -207,5 +209,5 @@ func (s *letterSource) origin(l *window.DeadLetter, at ids.Offset) []batch.Heade
 	if l.CauseStored {
 		out = append(out, header(jobformat.CauseHeader, l.Cause.String()))
 	}
-	return append(out, header(jobformat.TopicIDHeader, s.key.TopicID.String()))
+	return append(out, header(jobformat.TopicIDHeader, s.key.TopicID.String()), header(jobformat.SeriesHeader, s.series))
 }

@@ -155,7 +155,7 @@ func (o *shareOperation) join(next *shareOperation) bool {
 	if o.kind != writeShare || next.kind != writeShare || s.StateEpoch != n.StateEpoch || s.LeaderEpoch != n.LeaderEpoch {
 		return false
 	}
-	s.Batches = slices.Clone(s.Batches)
+	*s = s.Clone()
 	s.Apply(n)
 	o.done = append(o.done, next.done...)
 	return true
@@ -280,7 +280,7 @@ func (p *SharePersister) send(r shareRoute, o *shareOperation) {
 // exchange sends requests, one after another, until no operation of the route is waiting.
 func (p *SharePersister) exchange(r shareRoute, list []*shareOperation) {
 	for len(list) > 0 {
-		for part := range slices.Chunk(list, frame.MaxUnknownTags/2) { // an operation may have two private tags
+		for part := range slices.Chunk(list, frame.MaxUnknownTags/3) { // an operation may have three private tags
 			p.request(r, part)
 		}
 		p.mu.Lock()

@@ -5,6 +5,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -86,6 +87,12 @@ func encodeWrite(group string, list []*shareOperation) kmsg.Request {
 		if o.state.Checkpoint != (deliverystate.Checkpoint{}) {
 			deliverystate.CheckpointTag.Set(&p.UnknownTags, o.state.Checkpoint)
 		}
+		if !o.state.Failures.IsZero() {
+			extensions.FailuresTag.Set(&p.UnknownTags, o.state.Failures)
+		}
+		if o.state.Replaces {
+			extensions.ReplacesTag.Set(&p.UnknownTags)
+		}
 		for _, b := range o.state.Batches {
 			p.StateBatches = append(p.StateBatches, kmsg.WriteShareGroupStateRequestTopicPartitionStateBatch{
 				FirstOffset: int64(b.First), LastOffset: int64(b.Last), DeliveryState: int8(b.DeliveryState), DeliveryCount: b.DeliveryCount})
@@ -144,6 +151,7 @@ func decodeShare(r kmsg.Response) map[ids.TopicIDPartition]shareResult {
 			for _, p := range t.Partitions {
 				checkpoint, _ := deliverystate.CheckpointTag.Get(&p.UnknownTags)
 				s := deliverystate.State{StateEpoch: p.StateEpoch, StartOffset: ids.Offset(p.StartOffset), Checkpoint: checkpoint}
+				s.Failures, _ = extensions.FailuresTag.Get(&p.UnknownTags)
 				for _, b := range p.StateBatches {
 					s.Batches = append(s.Batches, deliverystate.Batch{First: ids.Offset(b.FirstOffset), Last: ids.Offset(b.LastOffset),
 						DeliveryState: deliverystate.DeliveryState(b.DeliveryState), DeliveryCount: b.DeliveryCount})

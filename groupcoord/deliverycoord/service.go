@@ -149,7 +149,7 @@ func (s *Service) WriteLate(k deliverystate.Key, u deliverystate.State, done fun
 func (s *Service) write(k deliverystate.Key, u deliverystate.State, late bool, done func(*kerr.Error)) {
 	s.do(k, func(store *deliverystate.Store, now int64) deliverystate.Decision {
 		// A write that has timed out may arrive after later ones. It must not make finished records available again.
-		if stored := store.ReadSummary(k).State; u.StartOffset < stored.StartOffset && (late && u.StartOffset != ids.NoOffset || s.o.Transactional != nil && s.o.Transactional(k.Group)) {
+		if stored := store.ReadSummary(k).State; u.StartOffset < stored.StartOffset && !u.Replaces && (late && u.StartOffset != ids.NoOffset || s.o.Transactional != nil && s.o.Transactional(k.Group)) {
 			u.StartOffset, u.DeliveryCompleteCount = stored.StartOffset, stored.DeliveryCompleteCount
 		}
 		return store.Write(k, u, now)

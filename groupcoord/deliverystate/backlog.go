@@ -18,7 +18,7 @@ type Backlog struct {
 	// Before Implied.Limit, the Ranges also contain finished records. Only those in Listed are unfinished whatever their times.
 	Implied Checkpoint `json:",omitzero"`
 	Listed  []Range    `json:",omitempty"`
-	Epoch   int32      `json:",omitempty"` // of the state; finished records stay finished within an epoch, unless the log loses them
+	Epoch   int32      `json:",omitempty"` // of the state; finished records stay finished within an epoch, unless the log loses them or a redrive returns them
 	Epochs  Epochs     `json:",omitempty"` // of the state
 }
 

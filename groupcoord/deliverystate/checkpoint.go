@@ -21,7 +21,7 @@ func (d Due) After(other Due) bool {
 // times. A record before Limit that no batch contains is unfinished if its Due is after Mark, and finished otherwise. A
 // reader that ignores the checkpoint takes all these records as unfinished, so it loses none.
 //
-// A write with a Limit replaces the stored batches. Groups that never had scheduled records have the zero value.
+// A write with a Limit replaces the stored batches. Groups that never had scheduled records or a redrive have the zero value.
 type Checkpoint struct {
 	// Sequence increases with each write. Such writes must not change their order, because they are not only merged.
 	Sequence int64

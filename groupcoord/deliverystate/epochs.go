@@ -101,6 +101,7 @@ func (s *State) truncate(end ids.Offset) bool {
 	s.StartOffset, s.Batches = min(s.StartOffset, end), kept
 	s.DeliveryCompleteCount = int32(min(finished, end-s.StartOffset, math.MaxInt32))
 	s.Checkpoint = s.Checkpoint.truncate(end)
+	s.Failures.Truncate(end)
 	return true
 }
 

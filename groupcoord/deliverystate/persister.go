@@ -30,7 +30,8 @@ type Persister interface {
 	// FENCED_STATE_EPOCH or FENCED_LEADER_EPOCH, and nothing changes. If the start offset of s is -1, the
 	// stored start offset does not change. If s and the stored state contain the same offset, the higher
 	// delivery count wins. If the counts are equal, the higher delivery state wins. The batches must not
-	// change before the callback `done` is called. Checkpoint describes the exceptions for scheduled records.
+	// change before the callback `done` is called. Checkpoint describes the exceptions for scheduled records, and
+	// State.Replaces those for a redrive.
 	Write(k Key, s State, done func(*kerr.Error))
 	// Delete removes the state of a key. If the key has no state, Delete succeeds.
 	Delete(k Key, done func(*kerr.Error))

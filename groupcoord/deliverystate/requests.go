@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
+	"github.com/gregorbroker/gregor/protocol/failures"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
@@ -48,6 +49,10 @@ func (s *Store) Initialize(k Key, epoch int32, start ids.Offset, current ids.Lea
 		next.snapshotEpoch, leader = x.snapshotEpoch, x.state.LeaderEpoch
 	}
 	state := State{StateEpoch: epoch, LeaderEpoch: leader, StartOffset: start, DeliveryCompleteCount: -1}
+	if x != nil {
+		state.Failures = x.state.Failures // a reset sends no letter again
+		state.Failures.Reset(start)
+	}
 	if start != ids.NoOffset {
 		state.DeliveryCompleteCount, state.Epochs = 0, onlyEpoch(max(current, leader))
 	}
@@ -67,8 +72,7 @@ func (s *Store) Read(k Key, leader ids.LeaderEpoch, now int64) Decision {
 	case leader != ids.NoEpoch && x.state.LeaderEpoch > leader:
 		return Decision{Err: kerr.FencedLeaderEpoch}
 	}
-	d := Decision{State: x.state}
-	d.State.Batches = slices.Clone(x.state.Batches)
+	d := Decision{State: x.state.Clone()}
 	if leader != ids.NoEpoch && leader != x.state.LeaderEpoch {
 		u := State{LeaderEpoch: leader, StartOffset: x.state.StartOffset, DeliveryCompleteCount: x.state.DeliveryCompleteCount}
 		d.Records = []runtime.Record{s.change(x, u, now)}
@@ -107,7 +111,7 @@ func (s *Store) Write(k Key, u State, now int64) Decision {
 		return writeUninitialized
 	case u.LeaderEpoch != ids.NoEpoch && x.state.LeaderEpoch > u.LeaderEpoch:
 		return Decision{Err: kerr.FencedLeaderEpoch}
-	case u.StateEpoch != -1 && x.state.StateEpoch > u.StateEpoch, u.Checkpoint.Sequence != 0 && x.state.Checkpoint.Sequence > u.Checkpoint.Sequence:
+	case u.StateEpoch != -1 && x.state.StateEpoch > u.StateEpoch, x.state.hasOvertaken(&u):
 		return Decision{Err: kerr.FencedStateEpoch}
 	case slices.ContainsFunc(u.Batches, func(b Batch) bool { return !b.isRange() }):
 		return notARange
@@ -116,15 +120,21 @@ func (s *Store) Write(k Key, u State, now int64) Decision {
 	return Decision{Records: []runtime.Record{s.change(x, u, now)}}
 }
 
+// hasOvertaken reports whether a later write of the same leader is stored. A write from before a redrive would finish its
+// jobs again. Apache Kafka numbers no write, but has not led in the epoch of a redrive.
+func (s *State) hasOvertaken(u *State) bool {
+	isBeforeRedrive := s.Failures.Redrive != 0 && u.LeaderEpoch == s.Failures.RedrivenIn
+	return s.Checkpoint.Sequence > u.Checkpoint.Sequence && (u.Checkpoint.Sequence != 0 || isBeforeRedrive)
+}
+
 // change returns the record that merges u into a state: a snapshot if there have been
 // enough updates or u replaces the batches, otherwise an update.
 func (s *Store) change(x *stored, u State, now int64) runtime.Record {
-	if x.updates < s.maxUpdates && u.Checkpoint.Limit() <= 0 {
+	if x.updates < s.maxUpdates && !u.replacesBatches() {
 		u.Batches = Combine(nil, u.Batches, u.StartOffset)
 		return x.update(u)
 	}
-	next := x.state
-	next.Batches = slices.Clone(next.Batches)
+	next := x.state.Clone()
 	next.Apply(u)
 	return x.snapshot(next, now, now)
 }
@@ -151,5 +161,6 @@ func (s *Store) ReadSummary(k Key) Decision {
 	}
 	d := Decision{State: x.state}
 	d.State.Batches, d.State.Checkpoint = nil, Checkpoint{} // a checkpoint is wrong without the batches
+	d.State.Failures = failures.State{}
 	return d
 }

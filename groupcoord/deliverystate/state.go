@@ -7,6 +7,7 @@ package deliverystate
 import (
 	"strconv"
 
+	"github.com/gregorbroker/gregor/protocol/failures"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -50,6 +51,11 @@ type State struct {
 	Checkpoint            Checkpoint
 	// Epochs identify the log to which the offsets refer (epochs.go). They are empty if that is not known, and in writes.
 	Epochs Epochs
+	// Failures has only the changes in a write, unless that write has Replaces.
+	Failures failures.State
+	// Replaces is true in a write that contains the whole state, and may thus make finished records unfinished. Such a
+	// write needs a Checkpoint.Sequence, as do all later ones.
+	Replaces bool
 }
 
 // Unread returns the state of a partition for which a leader has chosen the start offset, and from which

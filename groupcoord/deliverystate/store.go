@@ -2,8 +2,10 @@ package deliverystate
 
 import (
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
+	"github.com/gregorbroker/gregor/protocol/failures"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/protocol/staterecords"
+	"slices"
 )
 
 // Store holds the states of one partition of __share_group_state. It is pure: requests return records,
@@ -72,17 +74,7 @@ func (s *Store) replaySnapshot(k Key, v *staterecords.ShareSnapshotValue, offset
 		return
 	}
 	x := &stored{key: k, snapshotEpoch: v.SnapshotEpoch, snapshotOffset: offset, created: v.CreateTimestamp, written: v.WriteTimestamp}
-	x.state = State{
-		StateEpoch: v.StateEpoch, LeaderEpoch: v.LeaderEpoch, StartOffset: v.StartOffset, DeliveryCompleteCount: v.DeliveryCompleteCount,
-		Checkpoint: DecodeCheckpoint(v.Checkpoint),
-	}
-	if len(v.StateBatches) > 0 {
-		x.state.Batches = make([]Batch, len(v.StateBatches))
-		for i, b := range v.StateBatches {
-			x.state.Batches[i] = Batch{b.FirstOffset, b.LastOffset, DeliveryState(b.DeliveryState), b.DeliveryCount}
-		}
-	}
-	x.state.Epochs, _ = decodeEpochs(v.LogEpochs)             // invalid epochs count as unknown
+	x.state = stateOf(v)
 	if len(x.state.Epochs) == 0 && len(x.state.Batches) > 0 { // only a leader writes batches
 		x.state.Epochs = onlyEpoch(v.LeaderEpoch)
 	}
@@ -106,12 +98,13 @@ func (s *Store) replayUpdate(k Key, v *staterecords.ShareUpdateValue, offset ids
 	for i, b := range v.StateBatches {
 		added[i] = Batch{b.FirstOffset, b.LastOffset, DeliveryState(b.DeliveryState), b.DeliveryCount}
 	}
+	failed, _ := failures.Decode(v.Failures)
 	x.state.Apply(State{LeaderEpoch: v.LeaderEpoch, StartOffset: v.StartOffset, DeliveryCompleteCount: v.DeliveryCompleteCount, Batches: added,
-		Checkpoint: DecodeCheckpoint(v.Checkpoint)})
+		Checkpoint: DecodeCheckpoint(v.Checkpoint), Failures: failed})
 	s.noteArchiving(k, added)
 }
 
-// Apply merges an update into the state. It reuses the memory of the batches.
+// Apply merges an update into the state. It reuses the memory of the batches and the failures.
 func (s *State) Apply(u State) {
 	if u.LeaderEpoch != ids.NoEpoch {
 		s.LeaderEpoch = u.LeaderEpoch
@@ -122,11 +115,25 @@ func (s *State) Apply(u State) {
 	if u.StartOffset != ids.NoOffset {
 		s.StartOffset = u.StartOffset
 	}
-	if u.Checkpoint.Limit() > 0 {
+	if u.replacesBatches() {
 		s.Batches, s.Checkpoint = nil, u.Checkpoint
+	}
+	if u.Replaces {
+		s.Failures, s.Replaces = u.Failures.Clone(), true
+	} else {
+		s.Failures.Apply(&u.Failures, s.StartOffset)
 	}
 	s.DeliveryCompleteCount, s.Checkpoint.Sequence = u.DeliveryCompleteCount, max(s.Checkpoint.Sequence, u.Checkpoint.Sequence)
 	s.Batches = Combine(s.Batches, u.Batches, s.StartOffset)
+}
+
+func (s *State) replacesBatches() bool { return s.Replaces || s.Checkpoint.Limit() > 0 }
+
+// Clone returns a state that shares no memory that Apply changes.
+func (s *State) Clone() State {
+	out := *s
+	out.Batches, out.Failures = slices.Clone(s.Batches), s.Failures.Clone()
+	return out
 }
 
 func (s *Store) link(x *stored) {
@@ -157,7 +164,7 @@ func (s *Store) unlink(x *stored) {
 	x.previous, x.following = nil, nil
 }
 
-// Summary is a state without its batches, and the offsets that its group has not finished.
+// Summary is a state without its batches and the lists of its failures, and the offsets that its group has not finished.
 type Summary struct {
 	Backlog
 	State
@@ -168,7 +175,7 @@ func (s *Store) Summaries() []Summary {
 	out := make([]Summary, 0, len(s.byKey))
 	for x := s.first; x != nil; x = x.following {
 		out = append(out, Summary{x.state.Backlog(x.key), x.state})
-		out[len(out)-1].Batches = nil
+		out[len(out)-1].Batches, out[len(out)-1].Failures = nil, failures.State{Waiting: x.state.Failures.Waiting}
 	}
 	return out
 }

@@ -165,6 +165,11 @@ var (
 		Name: "change-job", Carrier: kmsg.AlterShareGroupOffsets, Needs: onGroupAndTopic(read),
 		Without: "it is not sent, because ListJobs has no answer",
 	})
+	// Redrive delivers failed jobs again. It needs the permissions of a reset.
+	Redrive = declare(redriveLayout, Declaration{
+		Name: "redrive", Carrier: kmsg.AlterShareGroupOffsets, Needs: onGroupAndTopic(read),
+		Without: "the command says that the cluster cannot redrive jobs",
+	})
 )
 
 // memberTimeout is short, because a broker that does not answer must not delay the renewal of pauses on the others.

@@ -62,10 +62,9 @@ var resumeLettersLayout = func() layout[WaitingLetters, None] {
 
 // The carriers of ListJobs and ChangeJob name the group, and no topics.
 var (
-	jobQueryTag   = Tag[JobQuery]{number: 1_000_008}
-	jobListTag    = Tag[JobList]{number: jobQueryTag.number}
-	jobChangeTag  = Tag[GroupJobChange]{number: jobQueryTag.number}
-	jobChangedTag = Tag[JobChanged]{number: jobQueryTag.number}
+	jobQueryTag  = Tag[JobQuery]{number: 1_000_008}
+	jobListTag   = Tag[JobList]{number: jobQueryTag.number}
+	jobChangeTag = Tag[GroupJobChange]{number: jobQueryTag.number}
 )
 
 var listJobsLayout = func() layout[JobQuery, JobList] {
@@ -84,24 +83,34 @@ var listJobsLayout = func() layout[JobQuery, JobList] {
 	return l
 }()
 
-var changeJobLayout = layout[GroupJobChange, JobChanged]{
-	tag: jobChangeTag.number,
-	writeRequest: func(req kmsg.Request, q GroupJobChange) {
-		req.(*kmsg.AlterShareGroupOffsetsRequest).GroupID = q.Group
-		jobChangeTag.Set(requestTags(req), q)
-	},
-	readRequest: func(req kmsg.Request) (GroupJobChange, bool, error) {
-		q, found, _ := jobChangeTag.Read(requestTags(req)) // the handler refuses a change without an action
-		q.Group = req.(*kmsg.AlterShareGroupOffsetsRequest).GroupID
-		return q, found, nil
-	},
-	writeAnswer: func(resp kmsg.Response, a JobChanged) {
-		r := resp.(*kmsg.AlterShareGroupOffsetsResponse)
-		r.ErrorCode, r.ErrorMessage = a.ErrorCode, a.ErrorMessage
-		jobChangedTag.Set(&r.UnknownTags, a)
-	},
-	readAnswer: func(resp kmsg.Response) (JobChanged, bool, error) {
-		r := resp.(*kmsg.AlterShareGroupOffsetsResponse)
-		return JobChanged{r.ErrorCode, r.ErrorMessage}, jobChangedTag.In(&r.UnknownTags), errorOf(r, true)
-	},
+var (
+	changeJobLayout = jobChangeLayout(jobChangeTag, func(q *GroupJobChange) *string { return &q.Group })
+	redriveLayout   = jobChangeLayout(redriveTag, func(q *RedriveRequest) *string { return &q.Group })
+)
+
+// jobChangeLayout returns the layout of a call that changes jobs. Its handler must reject the zero request, which stands
+// for a malformed one.
+func jobChangeLayout[Q any](tag Tag[Q], groupOf func(*Q) *string) layout[Q, JobChanged] {
+	answered := Tag[JobChanged]{number: tag.number}
+	return layout[Q, JobChanged]{
+		tag: tag.number,
+		writeRequest: func(req kmsg.Request, q Q) {
+			req.(*kmsg.AlterShareGroupOffsetsRequest).GroupID = *groupOf(&q)
+			tag.Set(requestTags(req), q)
+		},
+		readRequest: func(req kmsg.Request) (Q, bool, error) {
+			q, found, _ := tag.Read(requestTags(req))
+			*groupOf(&q) = req.(*kmsg.AlterShareGroupOffsetsRequest).GroupID
+			return q, found, nil
+		},
+		writeAnswer: func(resp kmsg.Response, a JobChanged) {
+			r := resp.(*kmsg.AlterShareGroupOffsetsResponse)
+			r.ErrorCode, r.ErrorMessage = a.ErrorCode, a.ErrorMessage
+			answered.Set(&r.UnknownTags, a)
+		},
+		readAnswer: func(resp kmsg.Response) (JobChanged, bool, error) {
+			r := resp.(*kmsg.AlterShareGroupOffsetsResponse)
+			return JobChanged{r.ErrorCode, r.ErrorMessage}, answered.In(&r.UnknownTags), errorOf(r, true)
+		},
+	}
 }

@@ -1,5 +1,12 @@
 package jobformat
 
+import (
+	"strconv"
+	"strings"
+
+	"github.com/gregorbroker/gregor/protocol/ids"
+)
+
 // LetterHeaders begins the headers that say where a dead letter is from, and why (KIP-1191).
 const LetterHeaders = "__dlq.errors."
 
@@ -15,7 +22,24 @@ const (
 	// TopicIDHeader has the id of the job's topic, as ids.TopicID prints it. Apache Kafka does not write it, and older
 	// letters lack it. A restored or mirrored topic has another id.
 	TopicIDHeader = LetterHeaders + "topic.id"
-	// SeriesHeader has two values, separated by a space: the id of the dead-letter topic to which the broker has
-	// written the letter, and the number of the last redrive in the job's partition.
+	// SeriesHeader has a Series. The letters without TopicIDHeader lack it too.
 	SeriesHeader = LetterHeaders + "series"
 )
+
+// Series says where and when a letter was written, in terms that a rename, a restore and a wrong clock do not change.
+type Series struct {
+	Topic ids.TopicID // the dead-letter topic to which the broker has written the letter
+	// Redrive is the number of the last redrive in the job's partition. It tells a second failure from a duplicate letter.
+	Redrive int64
+}
+
+// String returns the value of the header: both fields, separated by a space.
+func (s Series) String() string { return s.Topic.String() + " " + strconv.FormatInt(s.Redrive, 10) }
+
+// ParseSeries is the inverse of String. A field that cannot be read is zero.
+func ParseSeries(text string) Series {
+	topic, number, _ := strings.Cut(text, " ")
+	id, _ := ids.ParseUUID(topic)
+	redrive, _ := strconv.ParseInt(number, 10, 64)
+	return Series{ids.TopicID(id), redrive}
+}

@@ -109,7 +109,7 @@ func (w *Window) Acquire(r *Request, s *Settings, from ids.Offset, batches []Bat
 		a.Exact = true
 		a.prepare(batches[len(batches)-1].Last + 1)
 	}
-	for _, b := range w.retried.exempt(batches) {
+	for _, b := range Exempt(batches, w.retried.Spans) {
 		a.skip(b.First, jobformat.Unknown)
 		if b.Aborted || b.GiveUp != jobformat.Unknown {
 			a.skip(b.Last+1, b.GiveUp)

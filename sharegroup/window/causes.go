@@ -1,6 +1,8 @@
 package window
 
 import (
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
+	"github.com/gregorbroker/gregor/protocol/failures"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/protocol/jobformat"
 )
@@ -35,12 +37,21 @@ type GivenUp struct {
 // Tally has the records that were given up, by cause.
 type Tally [jobformat.NumCauses]GivenUp
 
+// givenUpRecords are the records that were given up since the caller has taken them.
+type givenUpRecords struct {
+	tally   Tally
+	dropped failures.Spans // those without a dead letter
+}
+
 // add is called before the records of a run, which ends at the offset `end`, change to a state.
-func (t *Tally) add(r *run, end ids.Offset, to state) {
+func (t *givenUpRecords) add(r *run, end ids.Offset, to state) {
 	if r.cause == jobformat.Unknown || to != archived && to != archiving {
 		return
 	}
-	g := &t[r.cause]
+	if to == archived {
+		t.dropped.Add(failures.Span{First: r.first, Last: end - 1, Cause: r.cause})
+	}
+	g := &t.tally[r.cause]
 	g.Records += int64(end - r.first)
 	requested := r.cause == jobformat.Rejected || r.cause == jobformat.Skipped
 	if to == archived && r.causeStored && !requested && !g.Discarded {
@@ -50,7 +61,29 @@ func (t *Tally) add(r *run, end ids.Offset, to state) {
 
 // TakeGivenUp returns the records that were given up since the last call.
 func (w *Window) TakeGivenUp() Tally {
-	t := w.givenUp
-	w.givenUp = Tally{}
+	t := w.givenUp.tally
+	w.givenUp.tally = Tally{}
 	return t
+}
+
+// TakeDropped returns the records that were given up without a dead letter since the last call.
+func (w *Window) TakeDropped() failures.Spans {
+	dropped := w.givenUp.dropped
+	w.givenUp.dropped = nil
+	return dropped
+}
+
+// Dropping returns the records that TakeDropped will return when some changes are stored.
+func (w *Window) Dropping(changes []deliverystate.Batch) (dropped failures.Spans) {
+	for _, c := range changes {
+		if c.DeliveryState != deliverystate.Archived {
+			continue
+		}
+		for i := max(0, w.find(c.First)); i < len(w.runs) && w.runs[i].first <= c.Last; i++ {
+			if r := &w.runs[i]; r.storing() && r.next == archived && r.cause != jobformat.Unknown {
+				dropped.Add(failures.Span{First: r.first, Last: w.endOf(i) - 1, Cause: r.cause})
+			}
+		}
+	}
+	return dropped
 }

@@ -22,6 +22,21 @@ func (w *Window) Update(changes []deliverystate.Batch) deliverystate.State {
 	} else if p.end > 0 && (w.unmerged() > maxUnmerged || p.unstored > maxUnfinished || p.partial && !p.loading() && p.count <= maxUnfinished/2) {
 		u.Batches, u.Checkpoint = w.checkpoint(p.count <= maxUnfinished)
 	}
+	return w.withChanges(u, changes)
+}
+
+// Replacement is like Update, but returns the whole state.
+func (w *Window) Replacement(changes []deliverystate.Batch) deliverystate.State {
+	u := deliverystate.State{Replaces: true}
+	if p := w.parked; p != nil && p.end > 0 {
+		u.Batches, u.Checkpoint = w.checkpoint(p.count <= maxUnfinished)
+	} else {
+		u.Batches = p.batches(&w.runList, false)
+	}
+	return w.withChanges(u, changes)
+}
+
+func (w *Window) withChanges(u deliverystate.State, changes []deliverystate.Batch) deliverystate.State {
 	if len(u.Batches) > 0 {
 		changes = deliverystate.Combine(u.Batches, changes, ids.NoOffset)
 	}
@@ -79,6 +94,7 @@ func (w *Window) implyFinished() {
 }
 
 // batches returns the runs in their stored form. It includes changes that are being stored, because it replaces their writes.
+// p may be nil.
 func (p *parking) batches(l *runList, complete bool) (out changes) {
 	for i := range l.runs {
 		switch r, to := &l.runs[i], l.endOf(i); {

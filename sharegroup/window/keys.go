@@ -48,15 +48,16 @@ func (x *keyIndex) slot(hash uint64) *uint64 {
 // window has enough keys. A record is not acquired before its key was read.
 func (w *Window) MissingKeys(s *Settings) (from, to ids.Offset) {
 	from = max(w.index.end, w.Start())
-	if from < w.end { // after a load, or a change of the setting
+	_, end := w.limits(s)
+	if from < w.end { // after a load, a redrive, or a change of the setting
 		for i := w.find(from); i < len(w.runs); i++ {
 			if w.runs[i].state < archiving {
-				return max(from, w.runs[i].first), w.endOf(i)
+				from = max(from, w.runs[i].first)
+				return from, max(from, min(end, w.endOf(i)))
 			}
 		}
 		from, w.index.end = w.end, w.end
 	}
-	_, end := w.limits(s)
 	return from, max(from, min(end, w.end+ids.Offset(s.MaxRecords)))
 }
 

@@ -33,10 +33,56 @@ func (w *Window) limits(s *Settings) (locks, end ids.Offset) {
 			room-- // the run is not split again
 		}
 	}
+	end = w.end + max(0, room)
 	if s.Parks() && w.parked != nil {
-		return locks, w.parked.end
+		end = w.parked.end
 	}
-	return locks, w.end + max(0, room)
+	if room < 0 {
+		end = min(end, w.innerEnd(end))
+	}
+	return locks, end
+}
+
+// isUntouched reports whether the records are available, and were never delivered.
+func (r *record) isUntouched() bool { return r.free() && r.deliveries == 0 }
+
+// weight returns the number of unfinished runs that the window can get, unless untouched records are acquired.
+func (w *Window) weight() ids.Offset {
+	if w.parked != nil {
+		return w.weightBefore(w.parked.end)
+	}
+	return w.weightBefore(w.end)
+}
+
+func (w *Window) weightBefore(end ids.Offset) (n ids.Offset) {
+	for i := 0; i < len(w.runs) && w.runs[i].first < end; i++ {
+		if r := &w.runs[i]; r.isUntouched() || r.state == archiving {
+			n++
+		} else if !r.finished() {
+			n += w.endOf(i) - r.first
+		}
+	}
+	return n
+}
+
+// innerEnd limits a window that contains more than maxUnfinished records, because a redrive may return any number.
+// The result is `end`, or the first untouched record for which there is no room.
+func (w *Window) innerEnd(end ids.Offset) ids.Offset {
+	room, isFirst := maxUnfinished-w.weightBefore(end), true
+	for i := 0; i < len(w.runs) && w.runs[i].first < end; i++ {
+		r := &w.runs[i]
+		if n := w.endOf(i) - r.first; r.isUntouched() && n > 1 {
+			if isFirst { // no earlier record would make room
+				room = max(room, refillRecords/2)
+			}
+			if room+1 < n {
+				return r.first + max(0, room+1)
+			}
+			room -= n - 1
+		}
+		isFirst = isFirst && r.state >= archiving
+	}
+	return end
 }
 
 // nextReady is Next for a group with options.
@@ -111,6 +157,9 @@ func (w *Window) ready(q selection, s *Settings) []Range {
 	var keys []Key
 	if s.Order == ByKey {
 		q.to, keys = min(q.to, w.index.end), w.index.keys
+		if w.isBusyFrom(w.index.end) { // after a redrive, a later record with an unknown key may be running
+			return nil
+		}
 	}
 	if !q.round.includes(FirstRound) {
 		q.to = min(q.to, w.end)
@@ -144,8 +193,10 @@ func (w *Window) ready(q selection, s *Settings) []Range {
 }
 
 // Busy reports whether a member or a transaction has a record.
-func (w *Window) Busy() bool {
-	for i := range w.runs {
+func (w *Window) Busy() bool { return w.isBusyFrom(0) }
+
+func (w *Window) isBusyFrom(from ids.Offset) bool {
+	for i := max(0, w.find(from)); i < len(w.runs) && from < w.end; i++ {
 		if w.runs[i].busy() {
 			return true
 		}

@@ -1,40 +1,45 @@
 package window
 
 import (
-	"slices"
-
+	"github.com/gregorbroker/gregor/protocol/failures"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/protocol/jobformat"
 )
 
-// retriedJobs are the sorted offsets of the available records that an operator has retried. The maximum age does not
-// apply to their next delivery.
-type retriedJobs []ids.Offset
+// retriedJobs are the available records that an operator has retried. The maximum age does not apply to their next delivery.
+type retriedJobs struct{ failures.Spans }
 
-func (l *retriedJobs) add(off ids.Offset) {
-	if i, found := slices.BinarySearch(*l, off); !found {
-		*l = slices.Insert(*l, i, off)
-	}
-}
+func (l *retriedJobs) add(off ids.Offset) { l.Add(failures.Span{First: off, Last: off}) }
 
 // prune removes the records that are no longer available.
 func (l *retriedJobs) prune(runs *runList) {
-	*l = slices.DeleteFunc(*l, func(off ids.Offset) bool { return off < runs.Start() || !runs.runs[runs.find(off)].free() })
+	var kept failures.Spans
+	for _, g := range l.Spans {
+		for i := max(0, runs.find(g.First)); i < len(runs.runs) && runs.runs[i].first <= g.Last; i++ {
+			if first, last := max(g.First, runs.runs[i].first), min(g.Last, runs.endOf(i)-1); runs.runs[i].free() && first <= last {
+				kept = append(kept, failures.Span{First: first, Last: last})
+			}
+		}
+	}
+	l.Spans = kept
 }
 
-// exempt returns the batches with a part of its own for each retried record that is too old.
-func (l retriedJobs) exempt(batches []Batch) (out []Batch) {
-	if len(l) == 0 {
+// Exempt returns the batches with parts of their own for those of some jobs that are too old. These parts are not given up.
+func Exempt(batches []Batch, jobs failures.Spans) (out []Batch) {
+	if len(jobs) == 0 {
 		return batches
 	}
 	for _, b := range batches {
-		i, _ := slices.BinarySearch(l, b.First)
-		for ; b.GiveUp == jobformat.TooOld && i < len(l) && l[i] <= b.Last; i++ {
-			if b.First < l[i] {
-				out = append(out, Batch{First: b.First, Last: l[i] - 1, GiveUp: jobformat.TooOld})
+		if b.GiveUp != jobformat.TooOld {
+			out = append(out, b)
+			continue
+		}
+		for _, g := range jobs.Within(b.First, b.Last) {
+			if b.First < g.First {
+				out = append(out, Batch{First: b.First, Last: g.First - 1, GiveUp: jobformat.TooOld})
 			}
-			out = append(out, Batch{First: l[i], Last: l[i]})
-			b.First = l[i] + 1
+			out = append(out, Batch{First: g.First, Last: g.Last})
+			b.First = g.Last + 1
 		}
 		if b.First <= b.Last {
 			out = append(out, b)

@@ -135,5 +135,5 @@ func (w *Window) Full(s *Settings) bool {
 		return min(unfinished, parked) <= 0
 	}
 	_, end := w.limits(s)
-	return end == w.end
+	return end <= w.end
 }

@@ -24,6 +24,7 @@
 //	claimed       the transaction aborts, and stored           available ¹
 //	available     read before its scheduled time               delayed
 //	delayed       its delay has passed                         available
+//	finished      a redrive (reopen.go)                        available, with no delivery
 //
 //	¹ if the record was delivered as often as the group allows: the same as after a rejection, or with
 //	  Settings.Block delayed without an end;
@@ -169,7 +170,7 @@ type Window struct {
 	revoked   revokedLocks
 	retried   retriedJobs
 	givenBack giveBacks
-	givenUp   Tally
+	givenUp   givenUpRecords
 	scratch   []Range // memory for the result of ready
 
 	handedOver       bool // HandOver was called

@@ -15,7 +15,7 @@ var pure = []string{
 	"groupcoord/classic", "groupcoord/consumer", "groupcoord/modern", "groupcoord/sharemembers", "groupcoord/streams", "groupcoord/offsets", "groupcoord/assignor", "groupcoord/txn/txnstate", "groupcoord/deliverystate", "groupcoord/claims", "groupcoord/starts",
 	"groupcoord/streams/topology", "groupcoord/streams/sticky",
 	"tools/apply/spec", "tools/apply/plan", "tools/admin/chart/release.go",
-	"sharegroup/window", "protocol/jobformat", "broker/backlog/spans.go",
+	"sharegroup/window", "protocol/jobformat", "protocol/failures", "broker/backlog/spans.go",
 	"broker/tier/missing_records.go", "broker/tier/policy.go",
 	"protocol/security/sasl", "internal/backoff", "controller/balance", "controller/rackloss", "internal/tokens",
 	"storage/epochs", "storage/hold", "storage/logdir/retired", "storage/partlog/defects", "storage/producers",
