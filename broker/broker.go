@@ -244,6 +244,7 @@ func (b *Broker) Publish(d *image.Delta, img *image.Image) {
 			return err == nil && p.May(authority.Lead, epoch) == nil
 		})
 	}
+	b.announcePauses(d)
 	b.quotas.Apply(d, img)
 	b.telemetry.Apply(d, img)
 	b.config.Notify()

@@ -11,6 +11,7 @@ import (
 
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
+	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/sharegroup"
 )
@@ -67,6 +68,18 @@ func (b *Broker) recordStops(d *image.Delta) {
 		hadStopped := c.Old.InControlledShutdown && c.Old.Fenced
 		if c.New.InControlledShutdown && !hadStopped {
 			b.readers.Drain.BrokerStops(c.New.ID, monotonicMs())
+		}
+	}
+}
+
+// announcePauses tells the queues which groups are paused or resumed.
+func (b *Broker) announcePauses(d *image.Delta) {
+	if d.Configs() == nil {
+		return
+	}
+	for _, c := range d.Configs().Changed {
+		if c.Resource.Type == image.GroupResource && configs.IsPaused(c.Old) != configs.IsPaused(c.New) {
+			b.readers.PauseChanged(c.Resource.Name)
 		}
 	}
 }

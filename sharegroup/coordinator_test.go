@@ -88,6 +88,12 @@ func (c *coordinator) Load(k deliverystate.Key, leader ids.LeaderEpoch, _ delive
 	c.Read(k, leader, done)
 }
 
+func (c *coordinator) ReadSummary(_ deliverystate.Key, _ ids.LeaderEpoch, done func(deliverystate.State, *kerr.Error)) {
+	c.enqueue(func() {
+		done(deliverystate.State{StateEpoch: c.epoch, LeaderEpoch: c.leader, StartOffset: c.start}, nil)
+	})
+}
+
 func (c *coordinator) Write(_ deliverystate.Key, s deliverystate.State, done func(*kerr.Error)) {
 	c.enqueue(func() { done(c.write(&s)) })
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/jobformat"
+	"github.com/gregorbroker/gregor/sharegroup/window"
 )
 
 // counterRetention is how long the counters of a share partition are kept while no member reads it. The broker
@@ -59,8 +60,12 @@ func (c *counters) isZero() bool {
 // discardedIntervalMs is the least time between two calls of Options.Discarded for one partition and cause.
 const discardedIntervalMs = 60_000
 
-// countGivenUp counts the records that the window has given up, and reports discarded ones. The caller holds p.mu.
+// countGivenUp counts the records that the window has given up, and reports discarded ones. It also counts the outcomes
+// of deliveries. The caller holds p.mu.
 func (p *Partition) countGivenUp() {
+	if o := p.window.TakeOutcomes(); o != (window.Outcomes{}) {
+		p.service.stripeOf(p.key.Group).streaks.add(p.key, o, p.service.Clock())
+	}
 	c := p.counters
 	for why, g := range p.window.TakeGivenUp() {
 		if g.Records > 0 {

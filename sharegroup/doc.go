@@ -18,6 +18,7 @@
 //   - One write returns the jobs of a redrive and marks their letters (failed_jobs.go).
 //   - At most one committed transaction accepts a record (groupcoord/claims).
 //   - A record that needs a dead letter leaves the window only when the letter is stored, or its loss is logged.
+//   - A paused group gets no record, and no failure gives one up (window/pause.go).
 //   - A change wakes only one of the members that wait for a partition, but no record stays available while one waits.
 //   - A share partition belongs to one leader epoch. After an election its state is read again.
 //   - A loaded state describes no offset whose record the log has lost, and no claim accepts one (lost_claims.go).

@@ -72,11 +72,12 @@ func (s *Service) withLoaded(k deliverystate.Key, leader ids.LeaderEpoch, f func
 // Jobs answers a JobQuery. The parameter `leader` is the epoch in which this broker leads the partition.
 func (s *Service) Jobs(k deliverystate.Key, leader ids.LeaderEpoch, limit int, read WaitingReader, done func(extensions.JobList, error)) {
 	limit = min(limit, extensions.MaxJobs)
+	out := extensions.JobList{Delayed: &extensions.DelayedJobs{}}
 	list := func(p *Partition, settings *window.Settings) func() {
-		var out extensions.JobList
 		err := p.err
 		if err == nil {
 			out.Jobs, out.More = p.window.Jobs(limit, settings, s.Clock())
+			*out.Delayed = p.window.Delayed(settings)
 		}
 		if err != nil || limit <= 0 || !settings.Schedule.On() {
 			return func() { done(out, err) }
@@ -88,19 +89,41 @@ func (s *Service) Jobs(k deliverystate.Key, leader ids.LeaderEpoch, limit int, r
 		}
 		return func() { go search() } // the caller may be a callback of the persister
 	}
+	s.withStarted(k, leader, list, func(err error) { done(out, err) })
+}
+
+// withStarted is withLoaded, but calls `otherwise` after an error, or if the group has no start offset. A load would
+// choose that offset.
+func (s *Service) withStarted(k deliverystate.Key, leader ids.LeaderEpoch, f func(*Partition, *window.Settings) func(), otherwise func(error)) {
 	s.States.ReadSummary(k, leader, func(state deliverystate.State, err *kerr.Error) {
 		switch {
 		case err != nil:
-			done(extensions.JobList{}, stateError(err))
-		case state.StartOffset == ids.NoOffset: // a load would choose the start offset, and a query must change nothing
-			done(extensions.JobList{}, nil)
+			otherwise(stateError(err))
+		case state.StartOffset == ids.NoOffset:
+			otherwise(nil)
 		default:
-			go s.withLoaded(k, leader, list)
+			go s.withLoaded(k, leader, f)
 		}
 	})
 }
 
-// ChangeJob carries out a JobChange with a valid action, and calls done when the change is stored.
+// RetryAll carries out extensions.RetryAllJobs. The partition stays loaded for its retries (keptForRetries).
+func (s *Service) RetryAll(k deliverystate.Key, leader ids.LeaderEpoch, done func(extensions.DelayedJobs, error)) {
+	retry := func(p *Partition, settings *window.Settings) func() {
+		var retried extensions.DelayedJobs
+		err := p.err
+		if err == nil {
+			retried = p.window.RetryAll(settings)
+		}
+		return func() {
+			p.changed()
+			done(retried, err)
+		}
+	}
+	s.withStarted(k, leader, retry, func(err error) { done(extensions.DelayedJobs{}, err) })
+}
+
+// ChangeJob carries out a JobChange that skips or retries one job, and calls done when the change is stored.
 func (s *Service) ChangeJob(k deliverystate.Key, leader ids.LeaderEpoch, c extensions.JobChange, read WaitingReader, done func(error)) {
 	var inLog *window.Waiting
 	var unread error

@@ -267,12 +267,13 @@ func (p *Partition) next(r *window.Request, s *window.Settings) (from, to ids.Of
 // acquire acquires records that were read from the log. If the result `got` is empty and `moved` is
 // true, the window has changed, and the caller can try the next records.
 func (p *Partition) acquire(r *window.Request, s *window.Settings, from ids.Offset, records LogPart) (got []window.Acquired, moved bool) {
+	isPaused := p.service.Settings(p.key.Group).Paused
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.err != nil {
 		return nil, true // the caller then calls p.next, which returns the error
 	}
-	if p.withholds() { // the drain has begun during the read
+	if isPaused || p.withholds() { // the pause or the drain has begun during the read
 		return nil, false
 	}
 	truncated := p.truncate(records.LogStart)

@@ -81,6 +81,9 @@ func (s *Service) RetriesFirst(m extensions.Member) bool {
 
 // NextRound is window.Window.NextRound.
 func (p *Partition) NextRound(among window.Round, s *window.Settings) (_ window.Round, found bool) {
+	if s.Paused { // the pause may have ended since the fetch has read its settings, and would not wake that fetch
+		s = new(p.service.Settings(p.key.Group).Settings)
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.err != nil || p.resigned.Load() || p.withholds() {

@@ -4,11 +4,13 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/sharegroup/window"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -40,10 +42,12 @@ const faultTime = 20 * time.Second
 // simulation has members that read one partition. Meanwhile the leader of the partition changes, and
 // some writes of its state fail.
 type simulation struct {
-	t      *testing.T
-	states *coordinator
-	log    []window.Batch
-	began  time.Time
+	t         *testing.T
+	states    *coordinator
+	log       []window.Batch
+	began     time.Time
+	isPaused  atomic.Bool // changes only while no member acquires records
+	acquiring sync.RWMutex
 
 	mu        sync.Mutex // guards the fields below
 	rng       *rand.Rand
@@ -63,7 +67,21 @@ type lock struct {
 }
 
 func (s *simulation) settings(string) Settings {
-	return Settings{Settings: window.Settings{LockMs: 1000, MaxDeliveries: 10_000, MaxRecords: 300, Renew: true, DeadLetters: true}}
+	return Settings{Settings: window.Settings{
+		LockMs: 1000, MaxDeliveries: 10_000, MaxRecords: 300, Renew: true, DeadLetters: true, Paused: s.isPaused.Load(),
+	}}
+}
+
+// steer pauses or resumes the group, and may retry all jobs.
+func (s *simulation) steer(isPaused bool) {
+	s.acquiring.Lock()
+	s.isPaused.Store(isPaused)
+	s.acquiring.Unlock()
+	service, epoch := s.current()
+	service.PauseChanged(testKey.Group)
+	if s.random(2) == 0 {
+		service.RetryAll(testKey, epoch, func(extensions.DelayedJobs, error) {})
+	}
 }
 
 // writeDeadLetters writes records to the dead-letter topic. Some attempts fail, and another broker may
@@ -129,7 +147,12 @@ func (s *simulation) acquire(p *Partition, member string, epoch ids.LeaderEpoch)
 	confirmed := s.confirmed
 	s.mu.Unlock()
 	r := window.Request{Member: member, MaxRecords: int32(1 + s.random(30)), BatchSize: 10, Now: time.Now().UnixMilli()}
+	s.acquiring.RLock()
 	got, _, err := p.Acquire(&r, s.read, nil)
+	if len(got) > 0 && s.isPaused.Load() {
+		s.t.Errorf("%s got %v during a pause", member, got)
+	}
+	s.acquiring.RUnlock()
 	if err != nil {
 		return nil
 	}
@@ -216,7 +239,7 @@ func (s *simulation) member(name string, healthy bool, stop func() bool) {
 	}
 }
 
-// The test changes leaders while members acknowledge records, fail and disconnect. Some writes of the
+// The test changes leaders and pauses the group while members acknowledge records, fail and disconnect. Some writes of the
 // state fail, and others succeed without an answer. No accepted record may be delivered again. A
 // leader must not lock a record for two members at the same time. In the end all records must be
 // accepted or in the dead-letter topic.
@@ -250,7 +273,10 @@ func simulate(t *testing.T, seed uint64) {
 	for time.Since(s.began) < faultTime-5*time.Second {
 		time.Sleep(time.Duration(500+s.random(3000)) * time.Millisecond)
 		s.elect()
+		time.Sleep(time.Duration(s.random(500)) * time.Millisecond)
+		s.steer(s.random(3) == 0)
 	}
+	s.steer(false)
 	members.Wait()
 	s.states.mu.Lock()
 	s.states.faults = false

@@ -11,6 +11,14 @@ import (
 // Each calls the function f for every share partition that members read from this broker, and for those that
 // only have counters.
 func (s *Service) Each(f func(extensions.ShareStats)) {
+	isFailing := map[string]bool{}
+	report := func(x extensions.ShareStats) {
+		if !isFailing[x.Group] {
+			x.FailingJobs = s.stripeOf(x.Group).streaks.failingJobs(x.Group, x.TopicID, s.Clock())
+			isFailing[x.Group] = x.FailingJobs > 0
+		}
+		f(x)
+	}
 	rest := map[deliverystate.Key]*counters{}
 	s.eachStripe(func(st *stripe) { maps.Copy(rest, st.counters) })
 	for _, p := range s.all() {
@@ -19,13 +27,13 @@ func (s *Service) Each(f func(extensions.ShareStats)) {
 			if len(x.Hung) > 0 {
 				s.removeActive(x.Group, x.Hung)
 			}
-			f(x)
+			report(x)
 		}
 	}
 	for k, c := range rest {
 		x := c.stats(k)
 		x.OnlyCounters = true
-		f(x)
+		report(x)
 	}
 }
 
@@ -42,7 +50,7 @@ func (p *Partition) stats() (extensions.ShareStats, bool) {
 	x.Start, x.Available, x.Acquired, x.Acknowledged, x.Archived = p.window.Start(), c.Available, c.Acquired, c.Acknowledged, c.Archived
 	x.End, x.Claimed, x.Delayed, x.Blocked = p.window.End(), c.Claimed, c.Delayed, c.Blocked
 	x.Scheduled, x.ScheduleFull = c.Scheduled, c.Scheduled > 0 && s.Schedule.ByHeader && p.window.Full(&s)
-	if x.Stopped = c.Stopped; c.Acquired+c.Claimed+c.Delayed > 0 {
+	if x.Stopped = c.Stopped; c.Acquired+c.Claimed+c.Delayed > 0 && !s.Paused {
 		x.StillMs = p.service.Clock() - p.movedAt
 	}
 	if x.WaitingDeadLetters = c.Archiving; p.letters.writing {

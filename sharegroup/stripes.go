@@ -23,6 +23,8 @@ type stripe struct {
 	counters  map[deliverystate.Key]*counters
 	turns     map[extensions.Member]*turn
 	handovers map[deliverystate.Key]knownHandover
+
+	streaks failureStreaks // has its own lock
 }
 
 func (st *stripe) init() {
@@ -30,6 +32,7 @@ func (st *stripe) init() {
 	st.counters = map[deliverystate.Key]*counters{}
 	st.turns = map[extensions.Member]*turn{}
 	st.handovers = map[deliverystate.Key]knownHandover{}
+	st.streaks.byGroup = map[string]failureStreak{}
 }
 
 func (s *Service) stripeOf(group string) *stripe {

@@ -53,7 +53,7 @@ func (s *Service) watchWorkers(name string, g *group) {
 		s.closeDetached(extensions.Member{Group: name, ID: id}, &settings)
 	}
 	report := extensions.Workers{Group: name, Busy: slices.Collect(maps.Keys(busy))}
-	if len(idle) > 0 {
+	if len(idle) > 0 && !settings.Paused {
 		report.Unserved = s.unserved(partitions, &settings)
 	}
 	if len(report.Unserved) > 0 {

@@ -20,9 +20,19 @@ func newDescribeShareGroupOffsets(p Parts) Handle {
 		}
 		p.Groups.DescribeShareGroupOffsets(r, func(resp *kmsg.DescribeShareGroupOffsetsResponse) {
 			addShareStats(r, resp, p.ShareGroups, visible)
+			markPausedGroups(r, resp, p.ShareGroups)
 			c.Reply(resp)
 		})
 	})
+}
+
+// markPausedGroups answers extensions.PausedTag. The response has the groups in the order of the request.
+func markPausedGroups(r *kmsg.DescribeShareGroupOffsetsRequest, resp *kmsg.DescribeShareGroupOffsetsResponse, readers *sharegroup.Service) {
+	for i := range resp.Groups {
+		if asked := &r.Groups[i]; extensions.PausedTag.In(&asked.UnknownTags) && readers.Settings(asked.GroupID).Paused {
+			extensions.PausedTag.Set(&resp.Groups[i].UnknownTags)
+		}
+	}
 }
 
 // addShareStats adds the statistics of the share partitions that this broker leads, if the

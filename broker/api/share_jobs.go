@@ -105,10 +105,14 @@ func changeJob(p *Parts, in changeJobCall) {
 	answer := func(err error) { answerJobChange(in, err) }
 	k, epoch, err := ledShare(p, in.Asked.Group, change.Topic, change.Partition)
 	switch {
-	case change.Action != extensions.SkipJob && change.Action != extensions.RetryJob:
+	case change.Action != extensions.SkipJob && change.Action != extensions.RetryJob && change.Action != extensions.RetryAllJobs:
 		answer(kerr.InvalidRequest)
 	case err != nil:
 		answer(err)
+	case change.Action == extensions.RetryAllJobs:
+		p.ShareGroups.RetryAll(k, epoch, func(retried extensions.DelayedJobs, err error) {
+			in.Answer(extensions.JobChanged{ErrorCode: Code(err), Retried: retried})
+		})
 	default:
 		p.ShareGroups.ChangeJob(k, epoch, change, waitingReader(p, k, epoch), answer)
 	}

@@ -76,7 +76,7 @@ func (g shareGroups) settings(group string) sharegroup.Settings {
 	s.Transactions = allowsClaims(own)
 	s.MayHaveClaims = own[prop.GregorShareTransactionsEnable.Name()] != "" || g.Image().Configs.Of(image.FormerClaimers)[group] != ""
 	s.Order = shareOrders[strings.TrimSpace(own[prop.GregorShareOrder.Name()])]
-	s.Dispatch = configs.IsQueue(own)
+	s.Dispatch, s.Paused = configs.IsQueue(own), configs.IsPaused(own)
 	if s.Order != window.Unordered {
 		s.PerKey, s.Block = groupInt(own, prop.GregorShareOrderMaxRecords), groupBool(own, prop.GregorShareOrderBlockEnable)
 	}

@@ -61,6 +61,10 @@ func (e *Env) checkQueueSetting(res image.Resource, s setting) (err *Error) {
 		}
 		return err == nil
 	})
+	if err == nil && s.name == prop.GregorSharePaused.Name() && !e.Image.Cluster.AllSupport(extensions.SteersQueues) {
+		return errorf(kerr.InvalidConfig, "%s cannot be set, because a broker runs an older release of gregor and would ignore it: "+
+			"finish the upgrade, or unregister that broker if it is gone (kafka-cluster.sh unregister)", s.name)
+	}
 	return err
 }
 
@@ -73,15 +77,22 @@ func noteFormerClaimer(d *Decision, res image.Resource, s setting) {
 
 // queueWarning returns a warning if a broker registers that ignores settings of groups, and "" otherwise.
 func queueWarning(all *image.Configs, id ids.NodeID, broker extensions.Registration) string {
-	if extensions.Supports(broker, extensions.Gregor) {
+	if extensions.Supports(broker, extensions.SteersQueues) {
 		return ""
 	}
-	var groups []string
+	var groups, paused []string
 	all.EachOf(image.GroupResource, func(group string, values map[string]string) {
-		if configs.IsQueue(values) {
+		if configs.IsQueue(values) && !extensions.Supports(broker, extensions.Gregor) {
 			groups = append(groups, group)
 		}
+		if configs.IsPaused(values) {
+			paused = append(paused, group)
+		}
 	})
+	if len(groups) == 0 && len(paused) > 0 {
+		return fmt.Sprintf("Broker %d cannot pause share groups, and delivers the jobs of %d paused ones, such as %q: "+
+			"upgrade that broker, or stop their workers", id, len(paused), paused[0])
+	}
 	if len(groups) == 0 {
 		return ""
 	}

@@ -6,7 +6,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 )
 
-// QueueKeyPrefix begins the keys of a group that only a queue can have.
+// QueueKeyPrefix begins the keys of a group that only a queue can have, and gregor.share.paused.
 const QueueKeyPrefix = "gregor.share."
 
 // IsQueue reports whether a group with these settings of its own is a queue.
@@ -24,10 +24,15 @@ func IsUnmarkedQueue(own map[string]string) bool {
 	return !hasMarker && HasQueueOption(own)
 }
 
+// IsPaused reports whether the settings contain gregor.share.paused=true. Any share group can be paused.
+func IsPaused(own map[string]string) bool {
+	return strings.EqualFold(strings.TrimSpace(own[prop.GregorSharePaused.Name()]), "true")
+}
+
 // HasQueueOption reports whether a key other than gregor.share.queue needs the group to be a queue.
 func HasQueueOption(own map[string]string) bool {
 	for key := range own {
-		if strings.HasPrefix(key, QueueKeyPrefix) && key != prop.GregorShareQueue.Name() {
+		if strings.HasPrefix(key, QueueKeyPrefix) && key != prop.GregorShareQueue.Name() && key != prop.GregorSharePaused.Name() {
 			return true
 		}
 	}

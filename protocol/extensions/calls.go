@@ -160,7 +160,7 @@ var (
 		Name: "list-jobs", Carrier: kmsg.DescribeShareGroupOffsets, Needs: onGroupAndTopic(describe),
 		Without: "the command says that the broker cannot list jobs",
 	})
-	// ChangeJob skips or retries a record. It needs the permissions of a member that rejects or releases the record.
+	// ChangeJob skips or retries a record, or retries all delayed ones. It needs the permissions of a member that rejects or releases the record.
 	ChangeJob = declare(changeJobLayout, Declaration{
 		Name: "change-job", Carrier: kmsg.AlterShareGroupOffsets, Needs: onGroupAndTopic(read),
 		Without: "it is not sent, because ListJobs has no answer",

@@ -87,6 +87,7 @@ var payloads = []payload{
 	pin(jobChangeTag, 1000008, GroupJobChange{"", JobChange{Topic: "t", Partition: 1, Offset: 2, Action: SkipJob}},
 		`{"topic":"t","partition":1,"offset":2,"action":"skip"}`),
 	pin(jobChangedTag, 1000008, JobChanged{}, "{}"),
+	pin(jobChangedTag, 1000008, JobChanged{Retried: DelayedJobs{1, 2, 3}}, `{"retried":{"delayed":1,"stopped":2,"inherited":3}}`),
 	pin(LogEndsTag, 1000010,
 		[]LogEnd{{Topic: id, Partition: 3, LeaderEpoch: 4, End: ids.OffsetAndEpoch{Offset: 5, Epoch: 6}, Incomplete: true}},
 		unhex(idHex+"00000003 00000004 00000006 0000000000000005 01")),
@@ -237,7 +238,7 @@ func TestPayloadsKeepTheirBytes(t *testing.T) {
 		}
 	}
 	if LetterTag != 1000003 || occupiedTag != 1000007 || OtherHistoryTag != 1000012 || AllConfigsTag != 1000091 ||
-		MustKeepTag != 1000064 || CopyTag != 1000340 || OutdatedDisksTag != 1000320 {
+		MustKeepTag != 1000064 || CopyTag != 1000340 || OutdatedDisksTag != 1000320 || PausedTag != 1000380 {
 		t.Error("a flag has changed its number")
 	}
 }

@@ -20,6 +20,9 @@ func (q JobQuery) Scope() (group, topic string) { return q.Group, q.Topic }
 const (
 	SkipJob  = "skip"
 	RetryJob = "retry"
+	// RetryAllJobs ends the delays of all DelayedJobs of the partition, and ignores the offset. A broker without
+	// SteersQueues rejects it.
+	RetryAllJobs = "retry-all"
 )
 
 // JobChange asks the leader of a partition to skip or retry a record.
@@ -39,11 +42,30 @@ type GroupJobChange struct {
 // Scope implements Scoped.
 func (c GroupJobChange) Scope() (group, topic string) { return c.Group, c.Topic }
 
-// JobChanged is the answer to ChangeJob. Its content is in Kafka's fields of the carrier.
+// JobChanged is the answer to ChangeJob. Its error is in Kafka's fields of the carrier.
 type JobChanged struct {
-	ErrorCode    int16   `json:"-"`
-	ErrorMessage *string `json:"-"`
+	ErrorCode    int16       `json:"-"`
+	ErrorMessage *string     `json:"-"`
+	Retried      DelayedJobs `json:"retried,omitzero"` // by RetryAllJobs
 }
+
+// DelayedJobs counts the jobs that RetryAllJobs makes due. Its JSON names must not change, because scripts use them.
+type DelayedJobs struct {
+	Delayed int64 `json:"delayed"` // they wait for a retry
+	Stopped int64 `json:"stopped"` // they have reached the delivery limit, and block their keys
+	// Inherited jobs have a lock of an earlier leader, and may be running or delayed. They are due when that lock ends.
+	Inherited int64 `json:"inherited"`
+}
+
+// Add adds the jobs of another partition.
+func (d *DelayedJobs) Add(other DelayedJobs) {
+	d.Delayed += other.Delayed
+	d.Stopped += other.Stopped
+	d.Inherited += other.Inherited
+}
+
+// Total returns the number of all jobs.
+func (d DelayedJobs) Total() int64 { return d.Delayed + d.Stopped + d.Inherited }
 
 // JobList is the answer to a JobQuery.
 type JobList struct {
@@ -51,6 +73,8 @@ type JobList struct {
 	More int64 `json:"more"` // jobs beyond the limit
 	// Incomplete is true if the leader has not searched the whole log for scheduled jobs.
 	Incomplete bool `json:"incomplete,omitempty"`
+	// Delayed does not depend on the limit. It is nil if the leader lacks SteersQueues.
+	Delayed *DelayedJobs `json:"delayed,omitempty"`
 }
 
 // Job describes an unfinished record for an operator. Its JSON names must not change, because scripts use them.

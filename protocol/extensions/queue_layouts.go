@@ -110,7 +110,9 @@ func jobChangeLayout[Q any](tag Tag[Q], groupOf func(*Q) *string) layout[Q, JobC
 		},
 		readAnswer: func(resp kmsg.Response) (JobChanged, bool, error) {
 			r := resp.(*kmsg.AlterShareGroupOffsetsResponse)
-			return JobChanged{r.ErrorCode, r.ErrorMessage}, answered.In(&r.UnknownTags), errorOf(r, true)
+			a, found, _ := answered.Read(&r.UnknownTags)
+			a.ErrorCode, a.ErrorMessage = r.ErrorCode, r.ErrorMessage
+			return a, found, errorOf(r, true)
 		},
 	}
 }

@@ -12,7 +12,13 @@ var (
 	// UnfinishedTag is asked and answered like OutlookTag. Its ascending ranges contain all unfinished records, and end
 	// before their second offset. They also contain transaction markers, and finished jobs among scheduled ones.
 	UnfinishedTag = Tag[[][2]ids.Offset]{number: 1_000_332}
+	// PausedTag is in a group's entry of DescribeShareGroupOffsets if the request's entry has it, and the group is paused.
+	// Each broker answers from its own metadata, even if it does not coordinate the group.
+	PausedTag = Flag(1_000_380)
 )
+
+// MinFailingJobs is the sum of a group's ShareStats.FailingJobs from which the cause is probably not in the jobs.
+const MinFailingJobs = 5
 
 // Outlook is what the leader of a partition finds in a Backlog besides the due records. Clients get it as JSON.
 type Outlook struct {
@@ -80,6 +86,9 @@ type ShareStats struct {
 	LongJobs int `json:"longJobs,omitempty"`
 	// Expiries counts the recent times at which locks have expired in a group with Kafka's dispatch.
 	Expiries int64 `json:"expiries,omitempty"`
+	// FailingJobs is the number of the group's jobs that keep failing on this broker, while few others succeed. Only one
+	// partition of the group has it.
+	FailingJobs int64 `json:"failingJobs,omitempty"`
 	// OnlyCounters is true if the share partition is not loaded. Only the counters are then valid.
 	OnlyCounters bool `json:"onlyCounters,omitempty"`
 }

@@ -141,6 +141,11 @@ func (w *Window) acknowledge(member string, p part, s *Settings, now int64, out 
 		}
 		// A client does not repeat an answer that could not be stored, so the lock must not stay long.
 		r.setLong(p.kind == Renew && s.JobMs > 0 && r.member == member)
+		to := p.to
+		if i+1 < len(runs) {
+			to = runs[i+1].first
+		}
+		count := r.deliveries
 		switch p.kind {
 		case Renew:
 			r.deadline = now + s.LockMs
@@ -149,27 +154,42 @@ func (w *Window) acknowledge(member string, p part, s *Settings, now int64, out 
 			continue
 		case Accept:
 			r.next = acknowledged
+			w.outcomes.Accepted += int64(to - r.first)
 		case Release:
-			r.next = r.afterRelease(s)
+			r.next, count = w.afterRelease(r, to, s)
 		case Reject:
 			r.next = r.giveUp(jobformat.Rejected, s)
+			count = r.storedCount(r.next)
+			w.outcomes.addFailure(&r.record, int64(to-r.first), true, s)
 		default:
 			r.next = archived
 		}
-		to := p.to
-		if i+1 < len(runs) {
-			to = runs[i+1].first
-		}
-		out.add(r.first, to, r.next, r.storedCount(r.next))
+		out.add(r.first, to, r.next, count)
 	}
 }
 
-// afterRelease returns the state of a record after its lock is released.
-func (r *record) afterRelease(s *Settings) state {
-	if r.deliveries >= s.MaxDeliveries && !r.unconfirmed && !s.Block {
-		return r.giveUp(jobformat.Undeliverable, s)
+// afterRelease returns the state of a run, which ends at the offset `end`, after its lock or claim is released. The result
+// `count` is the delivery count to store.
+func (w *Window) afterRelease(r *run, end ids.Offset, s *Settings) (to state, count int16) {
+	if w.isExcused(&r.record, s) {
+		return available, r.deliveries - 1
 	}
-	return available
+	w.outcomes.addFailure(&r.record, int64(end-r.first), false, s)
+	if r.deliveries >= s.MaxDeliveries && !r.unconfirmed && !s.Block {
+		to = r.giveUp(jobformat.Undeliverable, s)
+		return to, r.storedCount(to)
+	}
+	return available, r.deliveries
+}
+
+// endDelivery applies a change with a stored count. The count says whether the delivery was excused, because a pause may
+// begin or end while the change is being stored.
+func (r *record) endDelivery(to state, count int16, s *Settings, now int64) {
+	if to == available && count < r.deliveries {
+		r.giveBack()
+	} else {
+		r.unlock(to, s, now)
+	}
 }
 
 // Stored completes acknowledgements. The parameter `changes` is the result of Acknowledge or Abort, and `ok` is
@@ -183,7 +203,7 @@ func (w *Window) Stored(changes []deliverystate.Batch, ok bool, s *Settings, now
 			case !r.storing() || r.next.stored() != c.DeliveryState: // it was claimed while its release was being stored
 			case ok:
 				w.givenUp.add(r, w.endOf(w.find(r.first)), r.next)
-				r.unlock(r.next, s, now)
+				r.endDelivery(r.next, c.DeliveryCount, s, now)
 			default:
 				r.next, r.cause, r.causeStored = r.state, jobformat.Unknown, false
 			}

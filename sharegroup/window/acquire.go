@@ -43,6 +43,9 @@ type Acquired struct {
 // Next returns the range of offsets that a member must read to acquire up to count records. The range
 // is empty if no record can be acquired until another record is released or finished.
 func (w *Window) Next(count int32, round Round, s *Settings) (from, to ids.Offset) {
+	if s.Paused {
+		return w.end, w.end
+	}
 	if s.HasOptions() {
 		w.overtaken = true
 		return w.nextReady(count, round, s)

@@ -73,8 +73,9 @@ func (w *Window) Abort(id string, s *Settings) []deliverystate.Batch {
 		if r.state != claimed || r.member != id || r.storing() {
 			continue
 		}
-		r.next = r.afterRelease(s)
-		out.add(r.first, w.endOf(i), r.next, r.storedCount(r.next))
+		var count int16
+		r.next, count = w.afterRelease(r, w.endOf(i), s)
+		out.add(r.first, w.endOf(i), r.next, count)
 	}
 	return out
 }

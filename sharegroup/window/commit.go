@@ -8,6 +8,7 @@ func (w *Window) Commit(ranges []Range) {
 		runs := w.runsBetween(g.First, g.Last+1)
 		for i := range runs {
 			if r := &runs[i]; r.state < archiving {
+				w.outcomes.Accepted += int64(w.endOf(w.find(r.first)) - r.first)
 				r.setState(acknowledged)
 			}
 		}

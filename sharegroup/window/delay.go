@@ -19,9 +19,16 @@ func (r *record) due(s *Settings) int64 {
 	if s.BackoffMs == 0 {
 		return r.deadline
 	}
+	return r.deadline + s.delayMs(r.deliveries) + 1 // the clock is rounded down
+}
+
+// delayMs returns the delay after a number of deliveries.
+func (s *Settings) delayMs(deliveries int16) int64 {
+	if s.BackoffMs == 0 {
+		return 0
+	}
 	const ms = time.Millisecond
-	delay := backoff.Delay(time.Duration(s.BackoffMs)*ms, time.Duration(max(s.BackoffMs, s.MaxBackoffMs))*ms, int(r.deliveries))
-	return r.deadline + delay.Milliseconds() + 1 // the clock is rounded down
+	return backoff.Delay(time.Duration(s.BackoffMs)*ms, time.Duration(max(s.BackoffMs, s.MaxBackoffMs))*ms, int(deliveries)).Milliseconds()
 }
 
 // unlock changes the state of a record whose lock or claim has ended.

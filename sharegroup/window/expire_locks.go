@@ -50,10 +50,10 @@ func (w *Window) Expire(now int64, s *Settings, g Grace) (_ []deliverystate.Batc
 // release ends the lock of the i-th run, and adds this change to `out`.
 func (w *Window) release(i int, out *changes, s *Settings, now int64) {
 	r := &w.runs[i]
-	to := r.afterRelease(s)
-	out.add(r.first, w.endOf(i), to, r.storedCount(to))
+	to, count := w.afterRelease(r, w.endOf(i), s)
+	out.add(r.first, w.endOf(i), to, count)
 	w.givenUp.add(r, w.endOf(i), to)
-	r.unlock(to, s, now)
+	r.endDelivery(to, count, s, now)
 }
 
 // Grace lets locks begin again when their member answers another broker. The zero value never does.

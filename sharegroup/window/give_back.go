@@ -15,7 +15,7 @@ import (
 // unless the member knows that it is unread.
 //
 // A group with an order or long jobs has stored the delivery, so it does count if an election comes before the next
-// one.
+// one, except during a pause (pause.go).
 
 // maxGiveBacks is above 1, because the next member may be closing too.
 const maxGiveBacks = 3
@@ -29,6 +29,12 @@ func (r *record) counted() int16 {
 		return r.deliveries - 1
 	}
 	return r.deliveries
+}
+
+// giveBack makes a delivered record available, and its last delivery does not count.
+func (r *record) giveBack() {
+	r.setState(available)
+	r.unconfirmed = true
 }
 
 // GiveBack gives back a member's locked records within some ranges, and reports whether there were any. Nothing must be
@@ -52,9 +58,8 @@ func (w *Window) GiveBack(member string, areUnread bool, within []Range, s *Sett
 				if !areUnread {
 					w.givenBack[off]++
 				}
-				r := &w.runsBetween(off, off+1)[0]
-				r.setState(available)
-				r.unconfirmed, found = true, true
+				w.runsBetween(off, off+1)[0].giveBack()
+				found = true
 			}
 			off++
 		}

@@ -49,6 +49,8 @@ func (w *Window) TakeOver(waits []Wait, arrivedAt int64, s *Settings) {
 			case !isInherited:
 			case x.Locked:
 				r.deadline = min(r.deadline, arrivedAt+x.AtMs)
+			case w.isExcused(&r.record, s):
+				r.giveBack()
 			case x.Delayed:
 				r.unlock(available, s, arrivedAt+x.AtMs)
 			default:

@@ -46,9 +46,12 @@ func (w *Window) Confirm(member string, got []Acquired, stored bool, s *Settings
 // Resume is called after New. The stored state has no times, so each record that was delivered before waits for its
 // whole lock, if the group keeps locks, and for its whole delay. The caller must then call Expire.
 func (w *Window) Resume(s *Settings, now int64) {
+	w.excusesInherited = s.Paused
 	for i := range w.runs {
 		switch r := &w.runs[i]; {
 		case !r.free() || r.deliveries == 0:
+		case !s.KeepsLocks() && s.Paused:
+			w.resumePaused(&r.record, s)
 		case !s.KeepsLocks():
 			r.unlock(available, s, now)
 		default:

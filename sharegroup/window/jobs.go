@@ -216,8 +216,46 @@ func (w *Window) Retry(off ids.Offset, inLog *Waiting, s *Settings) ([]deliverys
 	if s.MaxAgeMs > 0 {
 		w.retried.add(off)
 	}
-	r.setState(available)
+	if r.state == acquired && w.isExcused(&r.record, s) {
+		r.giveBack()
+	} else if !r.free() {
+		r.setState(available)
+	}
+	r.member = ""
 	var out changes
-	out.add(off, off+1, available, r.deliveries)
+	out.add(off, off+1, available, r.counted())
 	return out, nil
+}
+
+// Delayed counts the records that RetryAll makes due.
+func (w *Window) Delayed(s *Settings) (d extensions.DelayedJobs) {
+	for i := range w.runs {
+		r := &w.runs[i]
+		switch n := int64(w.endOf(i) - r.first); {
+		case r.locked() && r.member == unknownMember:
+			d.Inherited += n
+		case r.state != delayed || r.scheduled:
+		case r.stopped(s):
+			d.Stopped += n
+		default:
+			d.Delayed += n
+		}
+	}
+	return d
+}
+
+// RetryAll ends the delays of all records that wait for a retry, and gives the stopped ones one more delivery. Unlike Retry,
+// it ends no lock, and exempts no record from the maximum age. Nothing must be stored, because the state has no times.
+func (w *Window) RetryAll(s *Settings) extensions.DelayedJobs {
+	d := w.Delayed(s)
+	for i := range w.runs {
+		if r := &w.runs[i]; r.state == delayed && !r.scheduled {
+			member := r.member // it may still answer late
+			r.setState(available)
+			r.member = member
+		}
+	}
+	w.excusesInherited = true
+	w.settle()
+	return d
 }

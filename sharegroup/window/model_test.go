@@ -18,6 +18,7 @@ type modelRecord struct {
 	member     string
 	deadline   int64
 	deliveries int16
+	excused    bool // the release that is being stored does not count
 }
 
 // model has one struct per record. It follows the state table of the package, and checks
@@ -46,7 +47,7 @@ func (m *model) covered() ids.Offset { return m.start + ids.Offset(len(m.records
 func (m *model) store(changes []deliverystate.Batch) {
 	for _, c := range changes {
 		for o := c.First; o <= c.Last; o++ {
-			if m.stored[o].deliveries < math.MaxInt16 {
+			if m.stored[o].deliveries <= c.DeliveryCount && m.stored[o].deliveries < math.MaxInt16 {
 				m.stored[o] = storedRecord{c.DeliveryState, c.DeliveryCount}
 			}
 		}
@@ -61,6 +62,9 @@ func (m *model) acquire() {
 	from, to := m.w.Next(r.MaxRecords, AnyRound, &m.s)
 	if from == to {
 		return
+	}
+	if m.s.Paused {
+		m.t.Fatalf("[%d, %d) may be acquired during a pause", from, to)
 	}
 	first := slices.IndexFunc(m.log, func(b Batch) bool { return b.Last >= from })
 	end := first
@@ -85,7 +89,7 @@ func (m *model) acquire() {
 			if rec.state != available || rec.deliveries+1 != g.Deliveries || i < 0 || batches[i].Aborted {
 				m.t.Fatalf("acquired %d of %v with %d deliveries, but it is %+v in batch %d of %v", o, got, g.Deliveries, rec, i, batches)
 			}
-			*rec = modelRecord{acquired, acquired, r.Member, m.now + m.s.LockMs, g.Deliveries}
+			*rec = modelRecord{acquired, acquired, r.Member, m.now + m.s.LockMs, g.Deliveries, false}
 			total++
 		}
 	}
@@ -197,10 +201,18 @@ func (m *model) valid(member string, acks []Ack) bool {
 }
 
 func (m *model) released(r *modelRecord) state {
-	if r.deliveries >= m.s.MaxDeliveries {
+	if r.excused = m.s.Paused; !r.excused && r.deliveries >= m.s.MaxDeliveries {
 		return m.givenUp()
 	}
 	return available
+}
+
+// finishChange applies the change that is being stored.
+func (r *modelRecord) finishChange() {
+	if r.excused {
+		r.deliveries--
+	}
+	r.state, r.excused = r.next, false
 }
 
 func (m *model) givenUp() state {
@@ -244,9 +256,9 @@ func (m *model) finishWrite() {
 	for _, c := range changes {
 		for o := max(c.First, m.start); o <= c.Last; o++ {
 			if r := m.records[o]; ok {
-				r.state = r.next
+				r.finishChange()
 			} else {
-				r.next = r.state
+				r.next, r.excused = r.state, false
 			}
 		}
 	}
@@ -255,8 +267,8 @@ func (m *model) finishWrite() {
 func (m *model) release(f func(*modelRecord) bool) {
 	for _, r := range m.records {
 		if r.state == acquired && r.next == acquired && f(r) {
-			r.state = m.released(r)
-			r.next = r.state
+			r.next = m.released(r)
+			r.finishChange()
 		}
 	}
 }
@@ -281,7 +293,7 @@ func (m *model) advance() {
 			continue // the window does not distinguish these records
 		}
 		if got.state != r.state || got.next != r.next || r.state == acquired && (got.member != r.member || got.deadline != r.deadline) ||
-			r.state < acknowledged && got.deliveries != r.deliveries {
+			r.state < acknowledged && got.counted() != r.deliveries {
 			m.t.Fatalf("record %d is %+v, want %+v", o, got, *r)
 		}
 	}
@@ -359,6 +371,8 @@ func TestWindowFollowsTheNaiveModel(t *testing.T) {
 		for range 2_000 {
 			m.now += int64(rng.IntN(5))
 			switch n := rng.IntN(100); {
+			case n < 2:
+				m.s.Paused = !m.s.Paused && rng.IntN(3) == 0
 			case n < 30:
 				m.acquire()
 			case n < 65:

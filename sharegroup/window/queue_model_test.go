@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/protocol/jobformat"
 )
@@ -30,6 +31,15 @@ type job struct {
 	spelled     bool  // the header has a spelling that only the long form of a checkpoint covers
 	retried     bool  // by an operator, since its last delivery
 	scheduled   bool  // it is delayed until `at`
+	givenBack   bool  // it is available, and its last delivery does not count
+	excused     bool  // the release that is being stored does not count
+}
+
+func (j *job) counted() int16 {
+	if j.state == available && j.givenBack {
+		return j.deliveries - 1
+	}
+	return j.deliveries
 }
 
 // queueModel applies the rules to each record by itself.
@@ -45,6 +55,8 @@ type queueModel struct {
 	covered int  // the first writes, which a checkpoint has replaced
 	timed   int  // 0: no settings with times; 1: any; 2: mostly those that park
 	gaveUp  bool // the last fetch has given a job up
+	// excusesInherited is true if this leader has begun during a pause, or has retried all jobs.
+	excusesInherited bool
 }
 
 func (m *queueModel) n(most int) int { return rapid.IntRange(0, most).Draw(m.T, "n") }
@@ -72,7 +84,7 @@ func (m *queueModel) sameKey(a, b int) bool {
 }
 
 func (m *queueModel) round(o int) Round {
-	if d := m.jobs[o].deliveries; 2*d < m.s.MaxDeliveries {
+	if d := m.jobs[o].counted(); 2*d < m.s.MaxDeliveries {
 		return Round(d)
 	}
 	return Round(m.s.MaxDeliveries - m.s.MaxDeliveries/2)
@@ -179,6 +191,12 @@ func (m *queueModel) acquire() {
 		r.Round, r.MaxRecords = round, m.s.PollSize(round, r.MaxRecords)
 	}
 	got := m.fetch(r)
+	if m.s.Paused {
+		if len(got) > 0 || m.gaveUp {
+			m.Fatalf("acquired %v during a pause, or gave a job up", got)
+		}
+		return
+	}
 	first, locks, taken := -1, 0, map[int]bool{}
 	for o, j := range m.jobs {
 		if first < 0 && j.state == available && !j.absent && !m.blocked(o) && m.inRound(o, r.Round) && !m.parked(o) && (!m.s.Parks() || o < int(m.w.parked.end)) {
@@ -195,7 +213,7 @@ func (m *queueModel) acquire() {
 	for _, g := range got {
 		for o := int(g.First); o <= int(g.Last); o++ {
 			j := m.jobs[o]
-			if j.state != available || j.absent || m.blocked(o) || !m.inRound(o, r.Round) || taken[o] || g.Deliveries != j.deliveries+1 || m.due(&j) > m.now || m.cause(&j) != jobformat.Unknown && !m.exempt(&j) {
+			if j.state != available || j.absent || m.blocked(o) || !m.inRound(o, r.Round) || taken[o] || g.Deliveries != j.counted()+1 || m.due(&j) > m.now || m.cause(&j) != jobformat.Unknown && !m.exempt(&j) {
 				m.Fatalf("acquired %v, but record %d is %+v, blocked: %v", got, o, j, m.blocked(o))
 			}
 			for i, e := range m.jobs[:o] {
@@ -216,7 +234,7 @@ func (m *queueModel) acquire() {
 				ofKey++
 			}
 		}
-		if ofKey > m.s.PerKey || ofKey > 1 && m.jobs[o].deliveries > 0 || m.s.HasOptions() && 2*m.jobs[o].deliveries >= m.s.MaxDeliveries && len(taken) > 1 {
+		if ofKey > m.s.PerKey || ofKey > 1 && m.jobs[o].counted() > 0 || m.s.HasOptions() && 2*m.jobs[o].counted() >= m.s.MaxDeliveries && len(taken) > 1 {
 			m.Fatalf("acquired %v: too many records with record %d, which is %+v", got, o, m.jobs[o])
 		}
 	}
@@ -231,7 +249,7 @@ func (m *queueModel) acquire() {
 	}
 	for o := range taken {
 		j := &m.jobs[o]
-		j.state, j.next, j.owner, j.at, j.deliveries = acquired, acquired, r.Member, m.now+m.s.LockMs, j.deliveries+1
+		j.state, j.next, j.owner, j.at, j.deliveries = acquired, acquired, r.Member, m.now+m.s.LockMs, j.counted()+1
 		j.retried = false
 		j.long, j.lostBy = sent && m.s.JobMs > 0, ""
 		if j.unconfirmed = !sent; !sent {
@@ -240,8 +258,14 @@ func (m *queueModel) acquire() {
 	}
 }
 
+func (m *queueModel) isExcused(j *job) bool {
+	return j.deliveries > 0 && (m.s.Paused || m.excusesInherited && j.state == acquired && j.owner == unknownMember)
+}
+
 func (m *queueModel) afterRelease(j *job, rejected bool) state {
-	switch {
+	switch j.excused = !rejected && m.isExcused(j); {
+	case j.excused:
+		return available
 	case !rejected && (j.deliveries < m.s.MaxDeliveries || m.s.Block || j.state == acquired && j.unconfirmed):
 		return available
 	case m.s.DeadLetters:
@@ -251,7 +275,8 @@ func (m *queueModel) afterRelease(j *job, rejected bool) state {
 }
 
 func (m *queueModel) become(j *job, to state) {
-	if to == available && (m.s.BackoffMs > 0 || m.stopped(j)) {
+	j.givenBack, j.excused = to == available && j.excused, false
+	if to == available && !j.givenBack && (m.s.BackoffMs > 0 || m.stopped(j)) {
 		to = delayed
 	}
 	j.state, j.next, j.at, j.scheduled, j.long, j.lostBy = to, to, m.now, false, false, ""
@@ -281,15 +306,27 @@ func (m *queueModel) acknowledge() {
 		m.Fatalf("%s acknowledges %d, which is %+v, with %d: %v, %v", member, o, *j, kind, changes, err)
 	}
 	if effective && late {
-		j.state, j.at, j.scheduled, j.unconfirmed = acquired, m.now, false, false
+		j.state, j.at, j.scheduled, j.unconfirmed = acquired, m.now, false, j.counted() < j.deliveries
 	}
 	if effective {
 		j.long = false
 		if j.next = acknowledged; kind != Accept {
 			j.next = m.afterRelease(j, kind == Reject)
 		}
-		m.writes = append(m.writes, changes)
+		m.beginWrite(changes)
 	}
+}
+
+// beginWrite checks that a release is stored without the delivery exactly if that is excused.
+func (m *queueModel) beginWrite(changes []deliverystate.Batch) {
+	for _, c := range changes {
+		for o := c.First; o <= c.Last && c.DeliveryState == deliverystate.Available; o++ {
+			if j := &m.jobs[o]; j.excused != (c.DeliveryCount < j.deliveries) {
+				m.Fatalf("record %d is %+v, and is stored as %+v", o, *j, c)
+			}
+		}
+	}
+	m.writes = append(m.writes, changes)
 }
 
 func (m *queueModel) finishWrite() {
@@ -307,9 +344,10 @@ func (m *queueModel) finishWrite() {
 			if j := &m.jobs[o]; j.next == j.state || j.next.stored() != c.DeliveryState {
 				continue
 			} else if ok {
+				j.excused = c.DeliveryCount < j.deliveries // of a release and an abort, the first write decides
 				m.become(j, j.next)
 			} else {
-				j.next = j.state
+				j.next, j.excused = j.state, false
 			}
 		}
 	}
@@ -383,17 +421,41 @@ func (m *queueModel) operate() {
 		}
 		j.next, m.writes = m.afterRelease(j, true), append(m.writes, changes)
 	default:
+		j.givenBack = j.counted() < j.deliveries || j.state == acquired && m.isExcused(j)
 		j.state, j.next, j.retried = available, available, j.retried || m.s.MaxAgeMs > 0
 		j.lostBy = ""
 		m.store(changes)
 	}
 }
 
+// pause makes a pause of about a quarter of the steps.
+func (m *queueModel) pause() { m.s.Paused = !m.s.Paused && m.n(2) == 2 }
+
+func (m *queueModel) retryAll() {
+	var want extensions.DelayedJobs
+	for i := range m.jobs {
+		j := &m.jobs[i]
+		if j.state == acquired && j.next == acquired && j.owner == unknownMember {
+			want.Inherited++
+		}
+		if j.state != delayed || j.scheduled {
+			continue
+		}
+		if m.stopped(j) {
+			want.Stopped++
+		} else {
+			want.Delayed++
+		}
+		j.state, j.next = available, available
+	}
+	m.excusesInherited = true
+	if got := m.w.RetryAll(&m.s); got != want {
+		m.Fatalf("retried %+v, want %+v", got, want)
+	}
+}
+
 func (m *queueModel) endClaim() {
 	id, commit := m.name("xy"), m.n(1) == 0
-	if !commit {
-		m.writes = append(m.writes, m.w.Abort(id, &m.s))
-	}
 	for i := range m.jobs {
 		switch j, o := &m.jobs[i], ids.Offset(i); {
 		case j.next != claimed || j.owner != id:
@@ -404,6 +466,9 @@ func (m *queueModel) endClaim() {
 		default:
 			j.next = m.afterRelease(j, false)
 		}
+	}
+	if !commit {
+		m.beginWrite(m.w.Abort(id, &m.s))
 	}
 }
 
@@ -429,7 +494,7 @@ func (m *queueModel) pass() {
 		due := j.at + 1 + min(int64(m.s.BackoffMs)<<max(0, j.deliveries-1), int64(m.s.MaxBackoffMs))
 		switch {
 		case j.scheduled && j.at <= m.now:
-			j.state, j.next, j.scheduled = available, available, false
+			j.state, j.next, j.scheduled, j.givenBack = available, available, false, false
 		case j.scheduled:
 			want = min(want, j.at)
 		case j.state == delayed && m.stopped(j):
@@ -470,6 +535,7 @@ func (m *queueModel) failover() {
 	m.w = New(&m.stored)
 	m.compareCauses(letters)
 	m.w.Resume(&m.s, m.now)
+	m.excusesInherited = m.s.Paused
 	for _, c := range claims {
 		m.w.Restore(c.ID, c.Ranges)
 	}
@@ -479,7 +545,7 @@ func (m *queueModel) failover() {
 			continue
 		}
 		j.deliveries, j.wasClaimed, j.scheduled, j.retried = 0, j.state == claimed, false, false
-		j.long, j.lostBy = false, ""
+		j.long, j.lostBy, j.givenBack, j.excused = false, "", false, false
 		for _, b := range m.stored.Batches {
 			if int(b.First) <= o && o <= int(b.Last) {
 				j.deliveries = b.DeliveryCount
@@ -490,6 +556,9 @@ func (m *queueModel) failover() {
 			j.deliveries = max(1, j.deliveries)
 		case j.deliveries > 0 && m.s.KeepsLocks():
 			j.state, j.next, j.owner, j.at, j.unconfirmed = acquired, acquired, unknownMember, m.now+m.s.LockMs, true
+		case j.deliveries > 0 && m.s.Paused:
+			j.state, j.next = available, available
+			j.givenBack = m.s.Transactions && j.deliveries == 1 || m.stored.Checkpoint.Limit() > m.stored.StartOffset
 		case j.deliveries > 0:
 			m.become(j, available)
 		default:
@@ -521,7 +590,7 @@ func (m *queueModel) compare() {
 		if r.implied && m.inTimetable(o) {
 			r = record{}
 		}
-		if r.finished() != (j.state >= acknowledged) || !r.finished() && (r.state != j.state || r.next != j.next || r.deliveries != j.deliveries) {
+		if r.finished() != (j.state >= acknowledged) || !r.finished() && (r.state != j.state || r.next != j.next || r.deliveries != j.deliveries || r.counted() != j.counted()) {
 			m.Fatalf("record %d is %+v, want %+v", o, r, j)
 		}
 		switch {
@@ -574,7 +643,7 @@ func TestQueueFollowsTheNaiveModel(t *testing.T) {
 			m.log = append(m.log, b)
 		}
 		steps := []func(){m.acquire, m.acknowledge, m.finishWrite, m.acknowledge, m.pass, m.acquire, m.finishWrite, m.acknowledge,
-			m.claim, m.endClaim, m.finishWrite, m.archive, m.pass, m.failover, m.configure, m.operate, m.checkpoint}
+			m.claim, m.endClaim, m.finishWrite, m.archive, m.pass, m.failover, m.configure, m.operate, m.checkpoint, m.pause, m.retryAll}
 		for range 300 {
 			steps[m.n(len(steps)-1)]()
 			m.compare()

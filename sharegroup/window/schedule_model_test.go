@@ -185,6 +185,7 @@ func (m *queueModel) postpone(parts []Batch) bool {
 	for _, b := range parts {
 		if j := &m.jobs[b.First]; b.WaitMs > 0 && j.state == available && !m.parked(int(b.First)) && (!m.s.Parks() || b.First < m.w.parked.end) {
 			j.state, j.next, j.scheduled, j.at = delayed, delayed, true, (m.due(j)/100+1)*100
+			j.givenBack = false
 		}
 	}
 	return m.w.Postpone(parts, &m.s, m.now) != 0

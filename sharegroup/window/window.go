@@ -14,6 +14,7 @@
 //	acquired      an acknowledgement could not be stored       acquired, with the same deadline
 //	acquired      deadline passed, or the member has left      available ¹
 //	acquired      the member closes (give_back.go)             available, and the delivery does not count
+//	acquired      released during a pause (pause.go)           available, and the delivery does not count
 //	available     its last member answers late ³               as if it were acquired
 //	available     not in the log, or its transaction aborted   archived
 //	available     older than the maximum age                   archiving ²
@@ -171,10 +172,12 @@ type Window struct {
 	retried   retriedJobs
 	givenBack giveBacks
 	givenUp   givenUpRecords
+	outcomes  Outcomes
 	scratch   []Range // memory for the result of ready
 
 	handedOver       bool // HandOver was called
 	renewedInherited bool // a member has renewed a lock of an earlier leader
+	excusesInherited bool // the locks of an earlier leader end without a delay, and do not count as deliveries
 }
 
 // maxWaitingRuns limits the runs before Window.front. With more runs, the group waits for its dead
@@ -198,6 +201,7 @@ type Settings struct {
 	JobMs         int64 // gregor.share.job.timeout.ms; 0, or at least LockMs
 	Schedule      Schedule
 	Dispatch      bool // gregor.share.order is set, even if to none, as in each queue of gregor share create
+	Paused        bool // gregor.share.paused; it is no option
 	KafkaBrokers  bool // a broker of the cluster would ignore a deliverystate.Checkpoint; only with Schedule.ByHeader
 }
 

@@ -138,6 +138,7 @@ var (
 	GregorShareOrder                                     = String{"gregor.share.order"}                                       // group
 	GregorShareOrderBlockEnable                          = Bool{"gregor.share.order.block.enable"}                            // group
 	GregorShareOrderMaxRecords                           = Int{"gregor.share.order.max.records"}                              // group
+	GregorSharePaused                                    = Bool{"gregor.share.paused"}                                        // group
 	GregorShareQueue                                     = Bool{"gregor.share.queue"}                                         // group
 	GregorShareRetryBackoffMaxMs                         = Int{"gregor.share.retry.backoff.max.ms"}                           // group
 	GregorShareRetryBackoffMs                            = Int{"gregor.share.retry.backoff.ms"}                               // group
