@@ -52,7 +52,7 @@ func checkLetterPrefix[E any](a *alterer, c *conn.Call, r resourceID, entries []
 		return resourceError{}
 	}
 	values := a.config.Layers().Values
-	prefix := values.RequiredLetterPrefix()
+	prefix := values.RequiredLetterPrefix(name)
 	img.Cluster.EachBroker(func(b *image.Broker) bool {
 		if !extensions.Supports(b.Registration(), extensions.Gregor) {
 			prefix = values.String(prop.ErrorsDeadletterqueueTopicNamePrefix)

@@ -194,7 +194,7 @@ func (d *DeadLetters) checkName(topic, source string) error {
 	case source:
 		return errOwnTopic
 	}
-	return configs.CheckLetterTopicName(topic, d.Config().RequiredLetterPrefix())
+	return configs.CheckLetterTopicName(topic, d.Config().RequiredLetterPrefix(topic))
 }
 
 // checkTopic returns an error while a topic takes no dead letters. If it may, it starts to create the topic.

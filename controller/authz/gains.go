@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/gregorbroker/gregor/internal/sortedmap"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/security/principal"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -100,15 +101,14 @@ func (c *comparison) collect(t Topic, allows bool) map[principal.Principal]bool 
 	return found
 }
 
-// entries returns those whose patterns cover the name.
+// entries returns those whose patterns cover the name, or the group to which the topic belongs.
 func (t Topic) entries() (all []entry) {
 	if t.Rules == nil {
 		return nil
 	}
-	lists := &t.Rules.lists[kmsg.ACLResourceTypeTopic]
-	patterns := []*pattern{lists.literal.find(t.Name), lists.literal.find("*")}
-	for i := range len(t.Name) {
-		patterns = append(patterns, lists.prefixed.find(t.Name[:i+1]))
+	patterns := t.Rules.lists[kmsg.ACLResourceTypeTopic].covering(t.Name)
+	if group := extensions.GroupOfLetterTopic(t.Name); group != "" {
+		patterns = append(patterns, t.Rules.lists[kmsg.ACLResourceTypeGroup].covering(group)...)
 	}
 	add := func(_ string, entries []entry) bool {
 		all = append(all, entries...)
@@ -121,6 +121,15 @@ func (t Topic) entries() (all []entry) {
 		}
 	}
 	return all
+}
+
+// covering returns the patterns that match a name. The list also has nil elements.
+func (l *patternLists) covering(name string) []*pattern {
+	patterns := []*pattern{l.literal.find(name), l.literal.find("*")}
+	for i := range len(name) {
+		patterns = append(patterns, l.prefixed.find(name[:i+1]))
+	}
+	return patterns
 }
 
 // firstAfter returns the zero address for a range that ends with the highest address.

@@ -14,6 +14,8 @@
 // Beyond Kafka, the principal Group:NAME matches the clients that have this group. If the groups of a client are
 // unknown, the entries of all groups can deny, and none allows.
 //
+// The topic dlq.queue.GROUP belongs to its group. If none of its own entries applies, those of the group decide.
+//
 // Rules is immutable. Apply returns the rules after a change of the metadata.
 package authz
 
@@ -25,6 +27,7 @@ import (
 
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/internal/sortedmap"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/security/principal"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -110,6 +113,9 @@ func (r *Rules) Decide(c *Client, op kmsg.ACLOperation, t kmsg.ACLResourceType, 
 	}
 	if lists.prefixed.eachPrefixOf(name, &v) {
 		return false, v.by
+	}
+	if v.by == nil && t == kmsg.ACLResourceTypeTopic && extensions.IsQueueLetterTopic(name) {
+		return r.decideByGroup(c, op, extensions.GroupOfLetterTopic(name), v.found)
 	}
 	return v.by != nil || !v.found && r.allowOthers, v.by
 }

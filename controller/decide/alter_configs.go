@@ -268,7 +268,9 @@ func (e *Env) alter(d *Decision, rules *topicRules, res image.Resource, changes,
 		return err
 	}
 	if res.Type == image.TopicResource {
-		rules.limitLetters(d, e.Image.Topics.ByName(res.Name).ID, res.Name, current, all)
+		id := e.Image.Topics.ByName(res.Name).ID
+		rules.limitLetters(d, id, res.Name, current, all)
+		noteFormerLetterTopic(d, id, current, all)
 	}
 	for _, s := range settings {
 		d.add(&records.ConfigRecord{ResourceType: res.Type, ResourceName: res.Name, Name: s.name, Value: s.value}, 0)

@@ -6,8 +6,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregorbroker/gregor/controller/image"
+	"github.com/gregorbroker/gregor/controller/records"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
+	"github.com/gregorbroker/gregor/protocol/extensions"
+	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
 var letterTopicKey = prop.ErrorsDeadletterqueueTopicName.Name()
@@ -17,7 +20,7 @@ var letterTopicKey = prop.ErrorsDeadletterqueueTopicName.Name()
 func (e *Env) checkDeadLetters(res image.Resource, before, after map[string]string) *Error {
 	switch name := after[letterTopicKey]; {
 	case res.Type == image.GroupResource && name != "" && name != before[letterTopicKey]:
-		return e.checkLetterTopic(name)
+		return e.checkLetterTopic(res.Name, name)
 	case res.Type == image.TopicResource && e.letterPolicyError(res.Name, before) == nil && before[mirrorSourceKey] == "":
 		return e.checkNewPolicy(res.Name, after)
 	}
@@ -25,14 +28,15 @@ func (e *Env) checkDeadLetters(res image.Resource, before, after map[string]stri
 }
 
 // checkLetterTopic accepts a topic that does not exist or takes no letters yet, because the letters wait for it.
-func (e *Env) checkLetterTopic(name string) *Error {
+func (e *Env) checkLetterTopic(group, name string) *Error {
 	if err := configs.CheckLetterTopicName(name, ""); err != nil {
 		return errorf(kerr.InvalidConfig, "%v", err)
 	}
-	// The brokers write the letters with their own permissions. As in Kafka, all groups may use the topics with the prefix.
+	// The brokers write the letters with their own permissions. As in Kafka, all groups may use the topics with the prefix,
+	// except those that belong to another group.
 	brokers := e.Config.Overlay(e.Image.Configs.Of(image.Resource{Type: image.BrokerResource}))
-	hasPrefix := strings.HasPrefix(name, brokers.String(prop.ErrorsDeadletterqueueTopicNamePrefix))
-	if !hasPrefix && e.MayFill != nil && !e.MayFill(name) {
+	isShared := strings.HasPrefix(name, brokers.String(prop.ErrorsDeadletterqueueTopicNamePrefix)) && !extensions.IsQueueLetterTopic(name)
+	if !isShared && name != extensions.QueueLetterTopic(group) && e.MayFill != nil && !e.MayFill(name) {
 		return errorf(kerr.TopicAuthorizationFailed, "To name the dead-letter topic %s, the user needs WRITE or ALTER_CONFIGS on it.", name)
 	}
 	own := e.Image.Configs.Of(image.Resource{Type: image.TopicResource, Name: name})
@@ -48,7 +52,7 @@ func (e *Env) checkLetterTopic(name string) *Error {
 // checkNewPolicy rejects the compaction of a topic that has a group's dead letters.
 func (e *Env) checkNewPolicy(topic string, settings map[string]string) *Error {
 	err := e.letterPolicyError(topic, settings)
-	if err == nil || !strings.EqualFold(settings[prop.ErrorsDeadletterqueueGroupEnable.Name()], "true") {
+	if err == nil || !image.TakesLetters(settings) {
 		return nil
 	}
 	isNamed := false
@@ -64,4 +68,21 @@ func (e *Env) checkNewPolicy(topic string, settings map[string]string) *Error {
 func (e *Env) letterPolicyError(topic string, settings map[string]string) error {
 	policy, _ := e.topicValue(definition(image.TopicResource, prop.CleanupPolicy.Name()), settings)
 	return configs.CheckLetterTopicPolicy(topic, *policy)
+}
+
+// noteFormerLetterTopic keeps the letters of a topic private after a change has removed its setting.
+func noteFormerLetterTopic(d *Decision, id ids.TopicID, before, after map[string]string) {
+	if res := image.FormerLetterTopics; image.TakesLetters(before) && !image.TakesLetters(after) {
+		d.add(&records.ConfigRecord{ResourceType: res.Type, ResourceName: res.Name, Name: id.String(), Value: new("true")}, 0)
+	}
+}
+
+// forgetLetterTopics removes the former dead-letter topics that cannot return.
+func (e *Env) forgetLetterTopics(d *Decision) {
+	res := image.FormerLetterTopics
+	for _, key := range sortedNames(e.Image.Configs.Of(res)) {
+		if id, err := ids.ParseUUID(key); err != nil || e.Image.NameOf(ids.TopicID(id)) == "" {
+			d.add(&records.ConfigRecord{ResourceType: res.Type, ResourceName: res.Name, Name: key}, 0)
+		}
+	}
 }

@@ -146,6 +146,7 @@ func PurgeDeletedTopics(e *Env) (d Decision, waitMs int64) {
 		}
 	}
 	e.forgetOldestNames(&d)
+	e.forgetLetterTopics(&d)
 	return d, waitMs
 }
 

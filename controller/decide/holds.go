@@ -1,8 +1,6 @@
 package decide
 
 import (
-	"strings"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -39,7 +37,7 @@ func PlaceHolds(e *Env, req *kmsg.IncrementalAlterConfigsRequest) (Decision, err
 		if byID[id] {
 			continue
 		}
-		h := image.Hold{Queue: asked.Queue, TopicID: id, Topic: e.nameOf(id), LimitMs: hold.NoLimit}
+		h := image.Hold{Queue: asked.Queue, TopicID: id, Topic: e.Image.NameOf(id), LimitMs: hold.NoLimit}
 		if inherited, exists := byName[h.Topic]; exists {
 			h.LimitMs = inherited.LimitMs
 		} else if !isOld && e.Image.Configs.MirrorSource(h.Topic) == "" { // a rule judges only new holds, not migrated or copied ones
@@ -53,17 +51,6 @@ func PlaceHolds(e *Env, req *kmsg.IncrementalAlterConfigsRequest) (Decision, err
 		d.add(&records.ConfigRecord{ResourceType: queue.Type, ResourceName: queue.Name, Name: queueMarkerKey, Value: new("true")}, 0)
 	}
 	return d, nil
-}
-
-// nameOf returns the name of a topic that exists or can return, and otherwise "".
-func (e *Env) nameOf(id ids.TopicID) string {
-	if t := e.Image.Topics.ByID(id); t != nil {
-		return t.Name
-	}
-	if t := e.Image.Deleted(id); t != nil {
-		return t.Name
-	}
-	return ""
 }
 
 // holdLimit returns the highest age that a new hold may have. Without a rule for holds, that for retention.ms applies.
@@ -87,13 +74,9 @@ func (r *topicRules) holdLimit(topic string) int64 {
 	return hold.NoLimit
 }
 
-func takesLetters(settings map[string]string) bool {
-	return strings.EqualFold(strings.TrimSpace(settings[prop.ErrorsDeadletterqueueGroupEnable.Name()]), "true")
-}
-
 // limitLetters stores the limit of the rules when a topic begins to take dead letters.
 func (r *topicRules) limitLetters(d *Decision, id ids.TopicID, topic string, before, after map[string]string) {
-	if takesLetters(before) || !takesLetters(after) {
+	if image.TakesLetters(before) || !image.TakesLetters(after) {
 		return
 	}
 	if limit := r.holdLimit(topic); limit != hold.NoLimit {
@@ -121,7 +104,7 @@ func UpdateHolds(e *Env) (d Decision, more bool) {
 		if len(d.Records) >= MaxRecords-1 {
 			return d, true
 		}
-		h, name := old, e.nameOf(old.TopicID)
+		h, name := old, e.Image.NameOf(old.TopicID)
 		if name != "" {
 			h.Topic = name
 		}
@@ -152,7 +135,7 @@ func (e *Env) isHoldInUse(h image.Hold) bool {
 		return configs.IsQueue(e.Image.Configs.Of(image.Resource{Type: image.GroupResource, Name: h.Queue}))
 	}
 	if t := e.Image.Topics.ByID(h.TopicID); t != nil {
-		return takesLetters(e.Image.Configs.Topic(t.Name))
+		return image.TakesLetters(e.Image.Configs.Topic(t.Name))
 	}
 	return e.Image.Deleted(h.TopicID) != nil
 }

@@ -62,7 +62,7 @@ func (r *topicRules) checkNew(topic string, partitions []*image.Partition, setti
 }
 
 func (r *topicRules) checkName(topic string) *Error {
-	if r.names == nil || r.names.MatchString(topic) || !r.applyTo(topic) {
+	if r.names == nil || r.names.MatchString(topic) || !r.applyTo(topic) || extensions.IsQueueLetterTopic(topic) {
 		return nil
 	}
 	key := prop.GregorTopicRulesNamePattern

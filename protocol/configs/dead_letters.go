@@ -6,15 +6,17 @@ import (
 	"strings"
 
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 )
 
 // KafkaLetterPrefix is the default of errors.deadletterqueue.topic.name.prefix. Apache Kafka drops the dead letters
 // for a topic without it.
 const KafkaLetterPrefix = "dlq."
 
-// RequiredLetterPrefix returns the prefix that all dead-letter topics need. It is "" unless an operator has set one.
-func (v *Values) RequiredLetterPrefix() string {
-	if !v.IsSet(prop.ErrorsDeadletterqueueTopicNamePrefix) {
+// RequiredLetterPrefix returns the prefix that a dead-letter topic needs. It is "" unless an operator has set one, and
+// for the default topic of a queue.
+func (v *Values) RequiredLetterPrefix(topic string) string {
+	if !v.IsSet(prop.ErrorsDeadletterqueueTopicNamePrefix) || extensions.IsQueueLetterTopic(topic) {
 		return ""
 	}
 	return v.String(prop.ErrorsDeadletterqueueTopicNamePrefix)

@@ -7,7 +7,7 @@ var (
 		{"errors.deadletterqueue.auto.create.topics.enable", Boolean, "false", nil, Medium, ClusterWide, acts | internal,
 			"Create the dead-letter topic of a share group when it is needed, if its name has the prefix."},
 		{"errors.deadletterqueue.topic.name.prefix", String, "dlq.", nil, Medium, ClusterWide, acts | internal,
-			"Prefix that the names of dead-letter topics must have; empty for none. Unless it is set, a topic with another name works too, if the client that names it has WRITE or ALTER_CONFIGS on it."},
+			"Prefix that the names of dead-letter topics must have, except the default topics of queues; empty for none. Unless it is set, a topic with another name works too, if the client that names it has WRITE or ALTER_CONFIGS on it."},
 		{"group.consumer.assignor.offload.enable", Boolean, "true", nil, Medium, ReadOnly, internal,
 			"Compute the assignments of a consumer group outside of the coordinator's thread. gregor does that from 2,000 members and partitions in all."},
 		{"group.share.assignor.offload.enable", Boolean, "true", nil, Medium, ReadOnly, internal,

@@ -12,6 +12,7 @@ import (
 
 	"github.com/gregorbroker/gregor/controller/authz"
 	"github.com/gregorbroker/gregor/controller/image"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/security/principal"
 )
 
@@ -43,6 +44,14 @@ func Who(ctx context.Context, cl *kgo.Client, r Resource) (out []Access, warning
 	entries, err := List(ctx, cl, f)
 	if err != nil {
 		return nil, nil, err
+	}
+	if group := extensions.GroupOfLetterTopic(r.Name); r.Type == kmsg.ACLResourceTypeTopic && group != "" {
+		f.ResourceType, f.ResourceName = kmsg.ACLResourceTypeGroup, &group
+		ofGroup, err := List(ctx, cl, f)
+		if err != nil {
+			return nil, nil, err
+		}
+		entries = append(entries, ofGroup...)
 	}
 	settings, byPrincipal := BrokerSettings(ctx, cl), map[string][]Entry{}
 	for _, e := range entries {
@@ -106,7 +115,7 @@ func decide(r Resource, who, host string, entries []Entry) Access {
 	origins := map[*image.ACL]Entry{}
 	for _, e := range entries {
 		if includes(e.Host, host) {
-			stored := forAnyHost(r.Type, e)
+			stored := forAnyHost(e)
 			origins[stored], added = e, append(added, image.Change[*image.ACL]{New: stored})
 		}
 	}
@@ -132,9 +141,9 @@ func decide(r Resource, who, host string, entries []Entry) Access {
 }
 
 // forAnyHost returns an entry as brokers store it, but without its host.
-func forAnyHost(kind kmsg.ACLResourceType, e Entry) *image.ACL {
+func forAnyHost(e Entry) *image.ACL {
 	b := e.Binding()
-	return &image.ACL{ResourceType: int8(kind), ResourceName: b.Name, PatternType: b.Pattern, Principal: b.Principal, Host: anyHost,
+	return &image.ACL{ResourceType: b.Resource, ResourceName: b.Name, PatternType: b.Pattern, Principal: b.Principal, Host: anyHost,
 		Operation: b.Operation, Permission: b.Permission}
 }
 
