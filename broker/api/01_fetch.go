@@ -36,6 +36,7 @@ import (
 //   - Records outside the page cache are read from the disk while the request waits, so they delay no other partition
 //     (fetch_cold.go).
 //   - Records in remote storage are downloaded while the request waits, also after it has ended (KIP-405).
+//   - A consumer gets only the dead letters whose jobs it may read (letter_filter.go).
 //   - A follower of gregor may ask for a stream of responses (fetch_stream.go).
 //   - Followers serve consumers from version 11 on (KIP-392). So does a leader that may have been replaced.
 //
@@ -236,8 +237,7 @@ func (f *fetchCall) readAndReply() {
 	}
 	if now || bytes >= f.min || f.last.Load() || !f.reserveWait() {
 		f.releaseWait()
-		f.reply(false)
-		f.dropPartitions()
+		f.filterAndReply()
 		return
 	}
 	f.releaseAll()

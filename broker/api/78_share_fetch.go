@@ -37,6 +37,7 @@ import (
 //     member leaves records for others, it wakes the next member.
 //   - A client that has exceeded its quota acquires no records. A member with locked records pauses only
 //     briefly, because its acknowledgements come on the same connection.
+//   - A member gets an error instead of a batch with a dead letter whose job it may not read, and acquires nothing of it.
 //   - The session epoch -1 closes the session and releases the member's records.
 //
 // Versions: 2 acquire mode (KIP-1206) and renewal of locks (KIP-1222).

@@ -34,6 +34,7 @@ type sharePart struct {
 	batches  []window.Batch // the batches in res.Slice
 	ends     []int          // ends[i] is the end of batches[i] in res.Slice
 	jobs     jobFinder
+	letters  *letterFilter // nil unless the partition may have dead letters that the member may not read
 	keys     *keyBuffers
 	filtered []byte // batches that are sent instead of res.Slice; the memory belongs to keys
 
@@ -67,6 +68,9 @@ func (f *shareFetchCall) find() {
 		}
 		f.h.holds.Want(f.group, p.Topic)
 		p.owner = f.c.Owner()
+		if !f.access.isSuperUser() && f.h.replicas.Image().MayHaveLetters(p.Topic) {
+			p.letters = newLetterFilter(f.access, f.h.replicas.Image(), replica.SlotsOf(p.replica), p.owner)
+		}
 		p.options = replica.ReadOptions{CurrentEpoch: epoch, LastFetchedEpoch: ids.NoEpoch, Remote: true}
 		if f.settings.ReadCommitted {
 			p.options.Isolation = replica.Committed
@@ -243,6 +247,11 @@ func (p *sharePart) read(from, to ids.Offset) (r sharegroup.LogPart, err error) 
 		}
 		next = h.Next()
 		p.batches, p.ends = append(p.batches, b), append(p.ends, int(pos-p.res.Slice.Off)+h.Size)
+	}
+	if p.letters != nil && len(p.ends) > 0 {
+		if err := p.letters.check(p.res.Slice, p.ends[len(p.ends)-1]); err != nil {
+			return r, err
+		}
 	}
 	if r.Batches = p.batches; p.jobs.on {
 		r.Batches = p.jobs.parts

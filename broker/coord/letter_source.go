@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"slices"
 	"strconv"
 	"time"
 
@@ -47,6 +48,17 @@ func (l *letter) size() int {
 		n += lengths + len(h.Key) + len(h.Value)
 	}
 	return n
+}
+
+// addEarlierOrigins keeps the letter of a letter as private as the first job, because the copy loses the headers that name it.
+func (l *letter) addEarlierOrigins(r *batch.Record, isCut bool) {
+	for _, o := range jobformat.AppendOrigins(nil, r, isCut) {
+		h := o.Header()
+		isKept := func(own batch.Header) bool { return bytes.Equal(own.Key, h.Key) && bytes.Equal(own.Value, h.Value) }
+		if !slices.ContainsFunc(r.Headers, isKept) {
+			l.origin = append(l.origin, h)
+		}
+	}
 }
 
 // copy adds key, value and headers of the original record.
@@ -113,6 +125,7 @@ func (s *letterSource) read(wanted []window.DeadLetter, size, maxBytes int) (out
 		err = it.Reset(v)
 	}
 	r := batch.Record{Offset: ids.NoOffset}
+	hasLetters := s.log.replicas.Image().MayHaveLetters(s.key.TopicID)
 	for w, at := range offsetsOf(wanted) {
 		if size <= 0 && len(out) > 0 || v != nil && at > v.LastOffset() && len(out) > 0 {
 			break
@@ -125,6 +138,9 @@ func (s *letterSource) read(wanted []window.DeadLetter, size, maxBytes int) (out
 		}
 		l := letter{offset: at, deliveries: w.Deliveries, cause: w.Cause, origin: s.origin(w, at)}
 		l.headers = l.origin
+		if err == nil && r.Offset == at && s.copies && hasLetters {
+			l.addEarlierOrigins(&r, it.IsCut())
+		}
 		switch inBatch := v != nil && at >= v.BaseOffset(); {
 		case err != nil && s.copies: // another attempt would lack the memory too
 			l.lost = err

@@ -39,3 +39,18 @@ func (v View) Before(end ids.Offset, budget int64) (View, error) {
 	out.setCRC()
 	return out, nil
 }
+
+// AppendSubset appends a copy of the scanner's batch that has only the selected records, as compaction leaves it. The copy
+// keeps the offsets, the codec and the producer. The errors are those of AppendSelected.
+func (s *Scanner) AppendSubset(dst []byte, selected Selection, count int32) ([]byte, error) {
+	v := s.it.view
+	payload, err := s.AppendSelected(slices.Clone(v[:HeaderSize]), selected, v.Codec(), v.BaseTimestamp())
+	if err != nil {
+		return dst, err
+	}
+	out := View(payload)
+	binary.BigEndian.PutUint32(out[atLength:], uint32(len(out)-LogOverhead))
+	binary.BigEndian.PutUint32(out[atCount:], uint32(count))
+	out.setCRC()
+	return append(dst, out...), nil
+}

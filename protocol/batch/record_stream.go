@@ -37,7 +37,7 @@ func openRecordStream(c Codec, src []byte, limit, history int64) (*recordStream,
 }
 
 func (s *recordStream) isCut() bool {
-	return int64(s.size) > s.wholeRecord || s.headerCount > cutHeaders
+	return int64(s.size) > s.wholeRecord || s.headerCount > CutHeaders
 }
 
 func (s *recordStream) close() {
@@ -104,7 +104,7 @@ func (s *recordStream) record(r *Record) (b brief, err error) {
 		return b, err
 	}
 	b = brief{timestampDelta: r.TimestampDelta, offsetDelta: r.OffsetDelta, nullKey: length < 0}
-	if r.Value, _, err = s.span(cutFieldBytes); err != nil {
+	if r.Value, _, err = s.span(CutFieldBytes); err != nil {
 		return b, err
 	}
 	return b, s.headers(r)
@@ -140,18 +140,18 @@ func (s *recordStream) headers(r *Record) error {
 	r.Headers, s.headerCount = r.Headers[:0], count
 	for i := range count {
 		before := len(s.fields)
-		key, length, err := s.span(cutFieldBytes)
+		key, length, err := s.span(CutFieldBytes)
 		if err != nil {
 			return err
 		}
 		if length < 0 {
 			return errLength
 		}
-		value, _, err := s.span(cutFieldBytes)
+		value, _, err := s.span(CutFieldBytes)
 		if err != nil {
 			return err
 		}
-		if s.wholeRecord > 0 && i < cutHeaders {
+		if s.wholeRecord > 0 && i < CutHeaders {
 			r.Headers = append(r.Headers, Header{key, value})
 		} else {
 			s.fields = s.fields[:before]

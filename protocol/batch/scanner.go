@@ -11,8 +11,8 @@ import (
 // Limits for what a Scanner keeps of a record that it cuts.
 const (
 	CutKeyBytes   = 64 << 10
-	cutFieldBytes = 128 // of the value, and of each header's key and value
-	cutHeaders    = 1 << 14
+	CutFieldBytes = 128 // of the value, and of each header's key and value
+	CutHeaders    = 1 << 14
 )
 
 // Scanner reads the records of a batch. Unlike Iterator, it decompresses a large batch as a stream and cuts records of

@@ -34,9 +34,9 @@ func compareScanWithIteration(t *testing.T, v View, wholeRecord int64) {
 		isCut := int64(it.Size()) > wholeRecord
 		if isCut {
 			cut := func(b []byte, n int) []byte { return b[:min(len(b), n)] }
-			want.Key, want.Value = cut(want.Key, CutKeyBytes), cut(want.Value, cutFieldBytes)
+			want.Key, want.Value = cut(want.Key, CutKeyBytes), cut(want.Value, CutFieldBytes)
 			for i, h := range want.Headers {
-				want.Headers[i] = Header{cut(h.Key, cutFieldBytes), cut(h.Value, cutFieldBytes)}
+				want.Headers[i] = Header{cut(h.Key, CutFieldBytes), cut(h.Value, CutFieldBytes)}
 			}
 		}
 		if !reflect.DeepEqual(got, want) || s.IsCut() != isCut || s.Size() != it.Size() {

@@ -52,8 +52,8 @@ func (s *Scanner) visitStream(visit Visitor, slow bool) (Info, error) {
 	}
 	var r Record
 	for i := int32(0); s.Next(&r); i++ {
-		if s.stream != nil && s.stream.headerCount > cutHeaders {
-			return info, fmt.Errorf("%w: record %d has more than %d headers", ErrTooLarge, i, cutHeaders)
+		if s.stream != nil && s.stream.headerCount > CutHeaders {
+			return info, fmt.Errorf("%w: record %d has more than %d headers", ErrTooLarge, i, CutHeaders)
 		}
 		visit(i, r.Key, r.Value, r.Headers)
 	}

@@ -6,12 +6,14 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"math"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -34,6 +36,8 @@ type Reader struct {
 	Committed bool                                                       // read_committed
 	MaxBytes  int32                                                      // of a response; a broker exceeds it only for a single larger batch
 	Wait      time.Duration                                              // for the first record
+	// AllLetters makes a fetch fail at a dead letter whose job the client may not read. Each reader that makes a copy needs it.
+	AllLetters bool
 }
 
 // Position is a place in a partition. A request may name a partition only once.
@@ -70,6 +74,9 @@ func (r Reader) Fetch(ctx context.Context, positions ...Position) (answers []Ans
 	req, topics, names := kmsg.NewPtrFetchRequest(), map[string]int{}, map[[16]byte]string{}
 	req.Version, req.SessionEpoch, req.IsolationLevel = firstFetchByID, -1, r.isolation()
 	req.MinBytes, req.MaxBytes, req.MaxWaitMillis = int32(min(r.Wait, 1)), r.MaxBytes, int32(r.Wait.Milliseconds())
+	if r.AllLetters {
+		extensions.AllLettersTag.Set(&req.UnknownTags)
+	}
 	for _, at := range positions {
 		if at.TopicID == [16]byte{} {
 			req.Version = firstFetchByID - 1
@@ -101,6 +108,9 @@ func (r Reader) Fetch(ctx context.Context, positions ...Position) (answers []Ans
 		a.From, a.ByName, a.committed, a.Err = at, req.Version < firstFetchByID, r.Committed, cmp.Or(err, missing)
 		if p := found[ids.TopicPartition{Topic: at.Topic, Partition: at.Partition}]; p != nil {
 			a.FetchResponseTopicPartition, a.Err = *p, cmp.Or(err, kerr.ErrorForCode(p.ErrorCode))
+			if r.AllLetters && p.ErrorCode == kerr.TopicAuthorizationFailed.Code && p.HighWatermark > 0 { // a denied topic has no offsets
+				a.Err = fmt.Errorf("a copy of dead letters also needs READ on the topics of their jobs: %w", a.Err)
+			}
 		}
 	}
 	return answers, time.Duration(resp.ThrottleMillis) * time.Millisecond

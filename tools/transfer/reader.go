@@ -96,7 +96,7 @@ func (r *Reader) Read(ctx context.Context, cursors []*Cursor, store Store) {
 			}
 		}
 		send := func(ctx context.Context, req kmsg.Request) (kmsg.Response, error) { return r.send(ctx, leader, req) }
-		answers, pause := logread.Reader{Send: send, Committed: true, MaxBytes: responseBytes, Wait: fetchWait}.Fetch(ctx, positions...)
+		answers, pause := logread.Reader{Send: send, Committed: true, AllLetters: true, MaxBytes: responseBytes, Wait: fetchWait}.Fetch(ctx, positions...)
 		errs := r.handle(ctx, r.links[leader], cursors, answers, store)
 		sleep.For(ctx, pause) // of a quota
 		return errs

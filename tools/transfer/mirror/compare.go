@@ -91,7 +91,7 @@ func (l *lane) checkEpochs(ctx context.Context, list []*comparison) {
 	if len(asked) == 0 {
 		return
 	}
-	answers, _ := logread.Reader{Send: l.source.Send, MaxBytes: 1}.Fetch(ctx, positions...)
+	answers, _ := logread.Reader{Send: l.source.Send, AllLetters: true, MaxBytes: 1}.Fetch(ctx, positions...)
 	for i, a := range answers {
 		switch {
 		case a.Err == nil && a.DivergingEpoch.EndOffset >= 0:

@@ -112,7 +112,7 @@ func (l *lane) fail(ctx context.Context, c *cursor, err error) {
 
 // fetchOnce also returns the pause that a quota demands.
 func (l *lane) fetchOnce(ctx context.Context, from *link, positions []logread.Position) ([]logread.Answer, time.Duration) {
-	reader := logread.Reader{Send: from.Send, Committed: true, MaxBytes: l.responseBytes, Wait: l.fetchWait}
+	reader := logread.Reader{Send: from.Send, Committed: true, AllLetters: true, MaxBytes: l.responseBytes, Wait: l.fetchWait}
 	answers, pause := reader.Fetch(ctx, positions...)
 	l.noteThrottle(from, pause)
 	return answers, pause

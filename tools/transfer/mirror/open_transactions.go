@@ -72,7 +72,7 @@ func (l *lane) scanTransactions(ctx context.Context) {
 	if len(due) == 0 {
 		return
 	}
-	answers, pause := logread.Reader{Send: l.source.Send, MaxBytes: l.responseBytes}.Fetch(ctx, positions...)
+	answers, pause := logread.Reader{Send: l.source.Send, AllLetters: true, MaxBytes: l.responseBytes}.Fetch(ctx, positions...)
 	for i, c := range due {
 		c.scan.due = asked.Add(scanInterval)
 		if c.scan.add(&answers[i]) {

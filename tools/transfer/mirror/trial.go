@@ -85,7 +85,7 @@ func (t *trial) run(ctx context.Context, s *survey, names []string, last reports
 func (t *trial) fetch(ctx context.Context, leader string, positions []logread.Position) {
 	source := t.sourceLink(leader)
 	defer source.Close()
-	reader := logread.Reader{Send: source.Send, Committed: true, MaxBytes: 1}
+	reader := logread.Reader{Send: source.Send, Committed: true, AllLetters: true, MaxBytes: 1}
 	var listed []logread.Position
 	for i, end := range reader.List(ctx, positions, logread.End) {
 		at := positions[i]

@@ -22,9 +22,10 @@ const (
 var markKey = prop.DeleteRetentionMs.Name()
 
 // lateKeys are set only at the end, because they would reject old records, or keep a user from deleting an unfinished copy.
+// errors.deadletterqueue.group.enable is not among them, because it keeps the copied letters private.
 var lateKeys = []string{
 	prop.ConfluentKeySchemaValidation.Name(), prop.ConfluentValueSchemaValidation.Name(), prop.GregorSchemaPayloadValidation.Name(),
-	prop.GregorDeletionProtection.Name(), prop.ErrorsDeadletterqueueGroupEnable.Name(),
+	prop.GregorDeletionProtection.Name(),
 }
 
 func markOf(identity string) string {
