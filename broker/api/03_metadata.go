@@ -57,7 +57,7 @@ func (m *metadata) handle(c *conn.Call, r *kmsg.MetadataRequest) {
 		clusterOps = a.clusterOperations()
 	}
 	if wantsAllTopics(r) && v == shared {
-		key := fullKey{listener: c.Listener, version: r.Version, withOps: withOps, clusterOps: clusterOps}
+		key := fullKey{listener: c.Listener, version: r.Version, withOps: withOps, clusterOps: clusterOps, marksLetters: marksLetterTopics(c)}
 		if !a.isSuperUser() {
 			key.rules, key.client = a.rules, a.rules.Subject(&a.client)
 		}
@@ -73,7 +73,7 @@ func (m *metadata) handle(c *conn.Call, r *kmsg.MetadataRequest) {
 	switch byID := requestedIDs(r); {
 	case wantsAllTopics(r):
 		w.access = a.quiet()
-		w.visibleTopics(img)
+		w.visibleTopics(img, marksLetterTopics(c))
 	case len(byID) > 0:
 		r.Topics = nil // a request can have 300,000 ids
 		writeByID(w, img, withoutUnknownForJava(c, img, byID))
@@ -170,7 +170,7 @@ func writeByID(w *metadataWriter, img *image.Image, byID []ids.TopicID) {
 		case !w.access.topic(opDescribe, t.Name):
 			w.denied(nil, id)
 		default:
-			w.topic(t)
+			w.topic(t, t.Internal())
 		}
 	}
 }
@@ -193,7 +193,7 @@ func (m *metadata) writeByName(w *metadataWriter, img *image.Image, c *conn.Call
 		if !w.access.topic(opDescribe, *name) {
 			w.denied(name, ids.TopicID{}) // the response does not reveal whether the topic exists
 		} else if t := img.Topics.ByName(*name); t != nil {
-			w.topic(t)
+			w.topic(t, t.Internal())
 		} else if allowed && !w.access.quiet().cluster(opCreate) && !w.access.topic(opCreate, *name) {
 			w.denied(name, ids.TopicID{})
 		} else if configs.CheckTopicName(*name) != nil {
@@ -244,10 +244,11 @@ type fullAnswers struct {
 }
 
 type fullKey struct {
-	listener   string
-	version    int16
-	withOps    bool
-	clusterOps int32
+	listener     string
+	version      int16
+	withOps      bool
+	clusterOps   int32
+	marksLetters bool
 	// rules and client determine which topics the response has. For super users, and without an authorizer, they
 	// are not set, and the response has all topics.
 	rules  *authz.Rules
@@ -308,7 +309,7 @@ func (c *Cluster) encodeAll(a *fullAnswer, img *image.Image, v *view, key fullKe
 	w := newMetadataWriter(key.version, v, key.withOps, &access{rules: key.rules, client: key.client})
 	w.brokers(c.ID)
 	a.before, w.b = w.b, nil
-	w.visibleTopics(img)
+	w.visibleTopics(img, key.marksLetters)
 	w.end(key.clusterOps)
 	a.after = slices.Clone(w.b) // the buffer is larger
 }

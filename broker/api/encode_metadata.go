@@ -2,10 +2,12 @@ package api
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/conn/refusal"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -148,8 +150,8 @@ func (w *metadataWriter) topicTail(ops int32) {
 	w.noTags()
 }
 
-func (w *metadataWriter) topic(t *image.Topic) {
-	w.topicHead(0, &t.Name, t.ID, t.Internal(), len(t.Partitions))
+func (w *metadataWriter) topic(t *image.Topic, isInternal bool) {
+	w.topicHead(0, &t.Name, t.ID, isInternal, len(t.Partitions))
 	for i, p := range w.view.topic(t).Partitions {
 		w.partition(int32(i), p)
 	}
@@ -163,8 +165,13 @@ func (w *metadataWriter) operations(topic string) int32 {
 	return w.access.operations(topicType, topic)
 }
 
-// visibleTopics writes all topics that the client may describe.
-func (w *metadataWriter) visibleTopics(img *image.Image) {
+// marksLetterTopics reports whether the list of all topics calls the dead-letter topics of groups internal, so that the
+// patterns of consumers leave them out. A request that names such a topic gets an ordinary one. So do gregor's commands,
+// because those of the last release would neither back it up nor mirror it.
+func marksLetterTopics(c *conn.Call) bool { return !strings.HasPrefix(c.Header.ClientID, "gregor-") }
+
+// visibleTopics writes all topics that the client may describe. See marksLetterTopics for marksLetters.
+func (w *metadataWriter) visibleTopics(img *image.Image, marksLetters bool) {
 	var list []*image.Topic
 	partitions := 0
 	img.Topics.Each(func(t *image.Topic) bool {
@@ -177,7 +184,7 @@ func (w *metadataWriter) visibleTopics(img *image.Image) {
 	w.b = slices.Grow(w.b, 64*(len(list)+partitions))
 	w.arrayLen(len(list))
 	for _, t := range list {
-		w.topic(t)
+		w.topic(t, t.Internal() || marksLetters && extensions.IsQueueLetterTopic(t.Name))
 	}
 }
 

@@ -2,9 +2,11 @@ package consumer
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/gregorbroker/gregor/groupcoord/modern"
 	"github.com/gregorbroker/gregor/groupcoord/pattern"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 )
 
 // TopicMatcher matches a group's regular expressions against the names of all topics. The time grows
@@ -51,10 +53,15 @@ func matches(expr string, img modern.Image, describes func(topic string) bool, s
 	// Prefer the longest match. By default the first alternative that matches is used, even if a later
 	// alternative would match the whole name.
 	re.Longest()
+	// .*orders.* must not deliver failed orders a second time. Clients put groups and anchors around an expression.
+	wantsLetters := strings.HasPrefix(strings.TrimLeft(expr, "^(?:"), "dlq")
 	whole = true
 	img.Names(func(name string) bool {
 		if whole = !stopped(); !whole {
 			return false
+		}
+		if !wantsLetters && extensions.IsQueueLetterTopic(name) {
+			return true
 		}
 		if at := re.FindStringIndex(name); at != nil && at[0] == 0 && at[1] == len(name) && (describes == nil || describes(name)) {
 			out = append(out, name)

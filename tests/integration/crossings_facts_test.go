@@ -45,7 +45,7 @@ func startForFacts(t *testing.T, folder string, o rig.Options) *factsCluster {
 	o.Nodes, o.Controllers = 4, 1
 	o.Properties = rig.WithDefaults(o.Properties, "log.retention.check.interval.ms", "1000", "group.initial.rebalance.delay.ms", "0",
 		"offsets.topic.num.partitions", "1", "share.coordinator.state.topic.num.partitions", "1", "transaction.state.log.num.partitions", "1")
-	c := &factsCluster{site: &site{backedUp: startBackedUp(t, folder, o)}, jobs: "jobs", letters: "jobs.dlq.workers", events: "events"}
+	c := &factsCluster{site: &site{backedUp: startBackedUp(t, folder, o)}, jobs: "jobs", letters: "dlq.queue.workers", events: "events"}
 	c.other = c.site
 	return c
 }

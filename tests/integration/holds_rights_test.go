@@ -89,14 +89,14 @@ func TestTopicRuleLimitsNewHolds(t *testing.T) {
 		c.must("topic create old new --partitions 1")
 		c.must("share create before old")
 		c.must("config set broker gregor.topic.rules.settings=retention.ms=1h..10d")
-		c.says("admin", "share create after new", `new deletes unfinished jobs after 240h.*topic rule.*new.dlq.after deletes dead letters after 240h`)
-		for _, topic := range []string{"old", "new", "new.dlq.after"} {
+		c.says("admin", "share create after new", `new deletes unfinished jobs after 240h.*topic rule.*dlq.queue.after deletes dead letters after 240h`)
+		for _, topic := range []string{"old", "new", "dlq.queue.after"} {
 			c.write(topic, 1, 0)
 		}
 		c.Must(c.AdvanceClock(9 * wholeDay))
-		wantStarts(c.Rig, map[string]int64{"old": 0, "new": 0, "new.dlq.after": 0})
+		wantStarts(c.Rig, map[string]int64{"old": 0, "new": 0, "dlq.queue.after": 0})
 		c.Must(c.AdvanceClock(2 * wholeDay))
-		wantStarts(c.Rig, map[string]int64{"old": 0, "new": 1, "new.dlq.after": 1})
+		wantStarts(c.Rig, map[string]int64{"old": 0, "new": 1, "dlq.queue.after": 1})
 	})
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/tools/human"
 )
@@ -30,7 +31,16 @@ func MetadataRequest(topics []string) *kmsg.MetadataRequest {
 
 // Metadata returns the brokers that are not fenced, and some topics; nil means all.
 func Metadata(ctx context.Context, to kmsg.Requestor, topics []string) (*kmsg.MetadataResponse, error) {
-	return MetadataRequest(topics).RequestWith(ctx, to)
+	resp, err := MetadataRequest(topics).RequestWith(ctx, to)
+	if err != nil {
+		return resp, err
+	}
+	for i, t := range resp.Topics {
+		if t.IsInternal && t.Topic != nil && extensions.IsQueueLetterTopic(*t.Topic) { // the mark only hides it from patterns
+			resp.Topics[i].IsInternal = false
+		}
+	}
+	return resp, nil
 }
 
 // Cluster is the metadata without topics.

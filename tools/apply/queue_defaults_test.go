@@ -29,11 +29,11 @@ func TestTeamGetsItsDeadLetters(t *testing.T) {
 	s := start(t, 1)
 	s.command("acl allow User:ci all --topic shop. --group shop. --prefixed")
 	s.command("topic create shop.mails")
-	s.expectOf("ci", cli.ShareCommand(), "create shop.a shop.mails", "shop.mails.dlq.shop.a")
+	s.expectOf("ci", cli.ShareCommand(), "create shop.a shop.mails", "dlq.queue.shop.a")
 	s.expectOf("ci", cli.ShareCommand(), "create shop.b shop.mails --dead-letter-topic shop.dead", "created")
 	s.expect("Applied", "ci", "queues: [{name: shop.c, topics: shop.mails}]", "--execute")
 	s.Must(s.Client.ProduceSync(s.Ctx, &kgo.Record{Topic: "shop.mails", Value: []byte("job")}).FirstErr())
-	for queue, topic := range map[string]string{"shop.a": "shop.mails.dlq.shop.a", "shop.b": "shop.dead", "shop.c": "shop.mails.dlq.shop.c"} {
+	for queue, topic := range map[string]string{"shop.a": "dlq.queue.shop.a", "shop.b": "shop.dead", "shop.c": "dlq.queue.shop.c"} {
 		worker := s.NewClient(kgo.ShareGroup(queue), kgo.ConsumeTopics("shop.mails"))
 		worker.PollFetches(s.Ctx).EachRecord(func(r *kgo.Record) { r.Ack(kgo.AckReject) })
 		s.Must(worker.FlushAcks(s.Ctx))
@@ -50,29 +50,53 @@ func TestUnusableLetterTopicChangesNothing(t *testing.T) {
 	s := start(t, 1)
 	s.command("acl allow User:ci all --topic shop. --group shop. --prefixed")
 	s.command("acl allow User:ci read describe-configs --topic foreign")
-	s.command("topic create shop.mails foreign shop.mails.dlq.shop.taken")
+	s.command("topic create shop.mails foreign dlq.queue.shop.taken")
 	s.command("topic create shop.table --config cleanup.policy=compact")
 	s.command("share create other foreign")
+	s.command("acl deny User:ci all --topic dlq.queue.shop.denied")
 	before := s.export()
 	const set = "set group shop.q errors.deadletterqueue.topic.name="
-	s.expectOf("ci", cli.ConfigCommand(), set+"foreign.dlq.other", "needs WRITE or ALTER_CONFIGS")
+	s.expectOf("ci", cli.ConfigCommand(), set+"dlq.queue.other", "needs WRITE or ALTER_CONFIGS")
 	s.expectOf("ci", cli.ConfigCommand(), set+"shop.table", "compaction would delete")
 	s.expectOf("ci", cli.ConfigCommand(), set+"__shop", "must not begin with __")
-	s.expectOf("admin", cli.ConfigCommand(), "set topic foreign.dlq.other cleanup.policy=compact", "compaction would delete")
-	s.expectOf("ci", cli.ShareCommand(), "create shop.q foreign", "--dead-letter-topic names another one, or none")
+	s.expectOf("admin", cli.ConfigCommand(), "set topic dlq.queue.other cleanup.policy=compact", "compaction would delete")
+	s.expectOf("ci", cli.ShareCommand(), "create shop.denied foreign", "--dead-letter-topic names another one, or none")
 	s.expectOf("ci", cli.ShareCommand(), "create shop.taken shop.mails", "is no dead-letter topic")
-	s.expect("can name another one, or none", "ci", "queues: [{name: shop.q, topics: foreign}]", "--execute")
+	s.expect("can name another one, or none", "ci", "queues: [{name: shop.denied, topics: foreign}]", "--execute")
 	s.expect("is not a dead-letter topic", "ci", "queues: [{name: shop.taken, topics: shop.mails}]", "--execute")
 
 	_, err := s.Admin.AlterBrokerConfigs(s.Ctx, []kadm.AlterConfig{{Name: "errors.deadletterqueue.topic.name.prefix", Value: new("dead.")}})
 	s.Must(err)
-	s.expectOf("ci", cli.ShareCommand(), "create shop.q shop.mails", `must begin with "dead."`) // ci cannot read the prefix
-	s.expect(`must begin with "dead."`, "ci", "queues: [{name: shop.q, topics: shop.mails}]", "--execute")
-	s.expectOf("admin", cli.ShareCommand(), "create shop.q shop.mails --dry-run", "dead.shop.mails.dlq.shop.q")
+	s.expectOf("ci", cli.ShareCommand(), "create shop.q shop.mails --dead-letter-topic shop.dead", `must begin with "dead."`) // ci cannot read the prefix
+	s.expect(`must begin with "dead."`, "ci", "queues: [{name: shop.q, topics: shop.mails, config: {errors.deadletterqueue.topic.name: shop.dead}}]", "--execute")
+	s.expectOf("admin", cli.ShareCommand(), "create shop.q shop.mails --dry-run", "dlq.queue.shop.q")
 	if after := s.export(); after != before {
 		t.Errorf("the cluster has changed:\n%s", after)
 	}
 	s.expectOf("ci", cli.ShareCommand(), "create shop.q foreign --dead-letter-topic none", "created")
+	s.expectOf("ci", cli.ShareCommand(), "create shop.r foreign", "created")
+	s.expect("Applied", "ci", "queues: [{name: shop.s, topics: foreign}]", "--execute")
+}
+
+func TestQueueKeepsTheDefaultTopicOfTheLastRelease(t *testing.T) {
+	s := start(t, 1)
+	s.command("topic create jobs")
+	s.command("share create q jobs --dead-letter-topic jobs.dlq.q")
+	s.expectOf("admin", cli.ShareCommand(), "create q jobs --add-defaults", "unchanged")
+	s.expect("No changes", "admin", "queues: [{name: q, topics: jobs}]", "--prune=settings", "--scope=*")
+	fixes := []string{"topic rename jobs.dlq.q dlq.queue.q --execute", "share create q jobs --dead-letter-topic dlq.queue.q"}
+	for _, fix := range fixes {
+		s.expectOf("admin", cli.DoctorCommand(), "", "'gregor "+fix+"'")
+	}
+	for _, fix := range fixes {
+		s.command(fix)
+	}
+	if report, _ := rig.CommandWith(t, s.as("admin", "admin"), cli.DoctorCommand()); strings.Contains(report, "dlq") {
+		t.Errorf("doctor prints\n%s", report)
+	}
+	if exported := s.export(); !strings.Contains(exported, "errors.deadletterqueue.group.enable") {
+		t.Errorf("the export lacks the dead-letter topic:\n%s", exported)
+	}
 }
 
 func TestOnlyNewQueuesGetTheFailureDefaults(t *testing.T) {
@@ -102,7 +126,7 @@ func TestOnlyNewQueuesGetTheFailureDefaults(t *testing.T) {
 	if !strings.Contains(report, "'gregor share "+fix+"'") || strings.Count(report, "--add-defaults") != 1 {
 		t.Errorf("doctor prints\n%s", report)
 	}
-	if out := s.command("share " + fix); !strings.Contains(out, "jobs.dlq.old") || !strings.Contains(out, "30000") {
+	if out := s.command("share " + fix); !strings.Contains(out, "dlq.queue.old") || !strings.Contains(out, "30000") {
 		t.Errorf("the fix prints\n%s", out)
 	}
 }
@@ -164,7 +188,7 @@ func TestRunningWorkerThatHasSkippedJobsIsReported(t *testing.T) {
 	const file = "topics: [{name: more}]\nqueues: [{name: q, topics: [jobs, more], from: earliest}]"
 	s.expect("'gregor share reset q jobs --to earliest'", "admin", file, "--execute")
 	s.expect("No changes", "admin", file, "--check")
-	s.expectOf("admin", cli.ConfigCommand(), "show group q", "jobs.dlq.q")
+	s.expectOf("admin", cli.ConfigCommand(), "show group q", "dlq.queue.q")
 	worker.Close()
 	s.command("share reset q jobs --to earliest --execute")
 	if jobs := s.NewClient(kgo.ShareGroup("q"), kgo.ConsumeTopics("jobs")).PollFetches(s.Ctx).Records(); len(jobs) != 1 {

@@ -35,8 +35,8 @@ have created counts as new, and keeps its offsets. If these are after --from, or
 the command sets up the queue, and then fails once with the reset that delivers the older records.
 
 A new group retries a failed job after 30 s, 1, 2 and 4 minutes, and then writes it to the topic
-TOPIC.dlq.GROUP, where TOPIC is its first topic in alphabetical order. That name gets the brokers'
-prefix if they need one, and a hash if the group's name does not fit into it.
+dlq.queue.GROUP, which has the permissions of the group. In that name, -- and two hexadecimal digits
+stand for a byte that the name of a topic cannot contain.
 
 It starts only partitions that have no offset yet. Added partitions start at their beginning.
 A new group gets share.auto.offset.reset=earliest. It then reads a topic that is added later, or
@@ -125,7 +125,7 @@ func newShareCreateCommand(o *Options) *cobra.Command {
 	f.Duration("job-timeout", 0, "`time` for which a live member keeps a job, even hours; each member then gets one job at a time (default none)")
 	f.Int("delivery-limit", 0, "`number` of deliveries after which a record is discarded (default: the broker's group.share.delivery.count.limit)")
 	f.String("isolation", "", "`level`: read_committed, or read_uncommitted to get aborted records too (default read_committed for a new group)")
-	f.String("dead-letter-topic", "", "`topic` for records that are rejected or discarded, or none; it is created and enabled if necessary (default TOPIC.dlq.GROUP for a new group)")
+	f.String("dead-letter-topic", "", "`topic` for records that are rejected or discarded, or none; it is created and enabled if necessary (default dlq.queue.GROUP for a new group)")
 	f.Bool("copy-records", true, "copy key, value and headers into the dead letters")
 	return command.Acts(cmd)
 }

@@ -119,7 +119,7 @@ func TestGroupOfWorkersBecomesAQueue(t *testing.T) {
 	c.must(share.SetStarts(c.ctx, c.cl, "q", []share.Start{{Topic: "mails", Start: 1}}))
 	form := open(t, c.Cluster, "").get("/queues/create")
 	fields := []string{"queue", "q", "topics", "mails", "from", "earliest"}
-	form.submit(fields...).has("The topic mails.dlq.q is created").finish().has("gregor share reset q mails --to earliest")
+	form.submit(fields...).has("The topic dlq.queue.q is created").finish().has("gregor share reset q mails --to earliest")
 	form.submit(fields...).is(http.StatusBadRequest).has("exists")
 }
 

@@ -101,7 +101,7 @@ var (
 	// otherNames look like keys of a server, but are keys of clients, features, loggers and ids.
 	otherNames = strings.Fields(`check.crcs enable.idempotence client.rack partitioner.rack.aware group.protocol group.remote.assignor isolation.level max.poll.interval.ms sasl.mechanism security.protocol
 		transaction.timeout.ms kraft.version metadata.version broker.groups cluster.id max.poll.records fetch.min.bytes share.acquire.mode
-		share.acknowledgement.mode transaction.version mails.dlq.senders.redriven share.version values.yaml image.name external.host metrics.secret confirm.reordering mirror.source max.request.size
+		share.acknowledgement.mode transaction.version dlq.queue.senders.redriven share.version values.yaml image.name external.host metrics.secret confirm.reordering mirror.source max.request.size
 		application.id application.server num.standby.replicas session.timeout.ms heartbeat.interval.ms client.tag.zone replication.factor
 		memory.max memory.high state.dir streams.version directory.id partition.metadata transactional.id group.id partition.assignment.strategy
 		schema.registry.url basic.auth.user.info basic.auth.credentials.source bearer.auth.token java.security

@@ -10,6 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
+	"github.com/gregorbroker/gregor/protocol/extensions"
+	"github.com/gregorbroker/gregor/tools/admin/config"
 	"github.com/gregorbroker/gregor/tools/admin/share"
 )
 
@@ -32,6 +34,7 @@ func (e *examination) queueDefaults(ctx context.Context, backlogs []backlog) {
 		for _, c := range g.Configs {
 			isSet[c.Name] = c.Source != kmsg.ConfigSourceDefaultConfig
 		}
+		e.oldLetterTopic(g.ResourceName, config.Values(&g)[share.LetterTopicKey], topicOf[g.ResourceName])
 		if !e.answered(check, kerr.ErrorForCode(g.ErrorCode)) || !isSet[order] {
 			continue
 		}
@@ -44,4 +47,15 @@ func (e *examination) queueDefaults(ctx context.Context, backlogs []backlog) {
 		e.note("share group "+g.ResourceName, problem, fmt.Sprintf("Give it the defaults of a new queue with 'gregor share create %s %s --add-defaults'",
 			shellWordOr(g.ResourceName, "GROUP"), shellWordOr(topicOf[g.ResourceName], "TOPIC")))
 	}
+}
+
+// oldLetterTopic notes a queue whose dead-letter topic lies among the names of the users, where patterns match it.
+func (e *examination) oldLetterTopic(group, letters, jobs string) {
+	if extensions.IsQueueLetterTopic(letters) || !share.IsOldDefaultLetterTopic(letters, group, []string{jobs}) {
+		return
+	}
+	name := extensions.QueueLetterTopic(group)
+	e.note("share group "+group, "its dead letters are in "+letters+", so a consumer whose pattern matches that name gets the failed jobs again",
+		fmt.Sprintf("Run 'gregor topic rename %s %s --execute', and then 'gregor share create %s %s --dead-letter-topic %[2]s'",
+			shellWordOr(letters, "TOPIC"), name, shellWordOr(group, "GROUP"), shellWordOr(jobs, "TOPIC")))
 }

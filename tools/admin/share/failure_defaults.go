@@ -7,9 +7,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/gregorbroker/gregor/internal/lazyregexp"
-	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 )
 
 // A new queue gets a retry delay and a dead-letter topic, so that it drops no failed job.
@@ -31,7 +30,7 @@ const DefaultRetryDelayMs = 30_000
 
 // FailureDefaults returns the two settings for a queue with a maximum retry delay in ms, which may be "".
 // It leaves out what the cluster lacks.
-func (s Support) FailureDefaults(group string, topics []string, maxDelayMs string) map[string]string {
+func (s Support) FailureDefaults(group, maxDelayMs string) map[string]string {
 	out := map[string]string{}
 	if !s.LacksOptions {
 		delayMs := DefaultRetryDelayMs
@@ -41,7 +40,7 @@ func (s Support) FailureDefaults(group string, topics []string, maxDelayMs strin
 		out[RetryDelayKey] = strconv.Itoa(delayMs)
 	}
 	if !s.LacksLetters {
-		out[LetterTopicKey] = defaultLetterTopic(s.LetterPrefix, slices.Min(topics), group)
+		out[LetterTopicKey] = s.defaultLetterTopic(group)
 	}
 	return out
 }
@@ -51,43 +50,34 @@ func (s Support) Lacks(key string) bool {
 	return key == RetryDelayKey && s.LacksOptions || key == LetterTopicKey && s.LacksLetters
 }
 
-// IsDefaultLetterTopic reports whether a queue can have got this name by default, also before the cluster or its topics changed.
-func (s Support) IsDefaultLetterTopic(name, group string, topics []string) bool {
-	for _, prefix := range []string{"", configs.KafkaLetterPrefix, s.LetterPrefix} {
-		if slices.ContainsFunc(topics, func(topic string) bool { return name == defaultLetterTopic(prefix, topic, group) }) {
-			return true
-		}
+// defaultLetterTopic adds a prefix only for Apache Kafka, because gregor accepts the topic of a queue with any prefix.
+func (s Support) defaultLetterTopic(group string) string {
+	name := extensions.QueueLetterTopic(group)
+	if s.LacksOptions && !strings.HasPrefix(name, s.LetterPrefix) {
+		return s.LetterPrefix + name
 	}
-	return false
+	return name
 }
 
-// maxLetterTopicLength leaves room for NotesSuffix in the 249 characters of a topic's name.
-const maxLetterTopicLength = 249 - len(NotesSuffix)
+// IsDefaultLetterTopic reports whether a queue can have got this name by default, also with another prefix or release.
+func IsDefaultLetterTopic(name, group string, topics []string) bool {
+	return strings.HasSuffix(name, extensions.QueueLetterTopic(group)) || IsOldDefaultLetterTopic(name, group, topics)
+}
 
-var notInTopicName = lazyregexp.New(`[^a-zA-Z0-9._-]+`)
-
-// defaultLetterTopic returns TOPIC.dlq.GROUP, so the ACLs of a prefix that covers the jobs cover their letters too.
-// A hash ends each name that is not exact, or that could also be that of another queue or of the notes of redrive.
-func defaultLetterTopic(prefix, topic, group string) string {
-	legal := notInTopicName.ReplaceAllStringFunc(group, func(string) string { return "-" })
-	name := topic + ".dlq." + legal
-	if !strings.HasPrefix(name, prefix) {
-		name = prefix + name
-	}
-	isAmbiguous := strings.Contains("."+group, ".dlq.") || strings.HasSuffix(name, NotesSuffix)
-	if legal == group && !isAmbiguous && len(name) <= maxLetterTopicLength {
-		return name
-	}
-	sum := sha256.Sum256([]byte(topic + " " + group))
-	suffix := fmt.Sprintf("-%x", sum[:6])
-	return name[:min(len(name), maxLetterTopicLength-len(suffix))] + suffix
+// IsOldDefaultLetterTopic reports whether a name is TOPIC.dlq.GROUP, the default of the last release. That release
+// ended the name with a hash if the group's name did not fit into it.
+func IsOldDefaultLetterTopic(name, group string, topics []string) bool {
+	return strings.HasSuffix(name, ".dlq."+group) || slices.ContainsFunc(topics, func(topic string) bool {
+		sum := sha256.Sum256([]byte(topic + " " + group))
+		return strings.HasSuffix(name, fmt.Sprintf("-%x", sum[:6]))
+	})
 }
 
 // addFailureDefaults adds the settings that neither the command nor the group has. With AddsDefaults, it also
 // replaces those that the group has declined.
 func (c *Creation) addFailureDefaults(group string, own map[string]string) {
 	maxDelayMs := c.settingsAfter(own)[prop.GregorShareRetryBackoffMaxMs.Name()]
-	for key, value := range c.support.FailureDefaults(group, c.Topics, maxDelayMs) {
+	for key, value := range c.support.FailureDefaults(group, maxDelayMs) {
 		_, isGiven := c.Set[key]
 		stored, isStored := own[key]
 		if isGiven || isStored && (stored != Declined[key] || !c.AddsDefaults) {

@@ -1,28 +1,25 @@
 package share
 
-import (
-	"strings"
-	"testing"
+import "testing"
 
-	"github.com/gregorbroker/gregor/protocol/configs"
-)
-
-func TestEachQueueGetsItsOwnLegalLetterTopic(t *testing.T) {
-	long := strings.Repeat("x", 248)
-	topics := []string{"shop.a", "shop.a.b", "shop.a.dlq", "shop.a.dlq.b", "shop." + long[5:]}
-	groups := []string{"c", "b.c", "b c", "b-c", "b/c", "dlq.c", "b.dlq.c", "c.redriven", "redriven", "队列", "队", long + "1", long + "2"}
-	for _, prefix := range []string{"", "dlq."} {
-		owners := map[string]string{}
-		for _, topic := range topics {
-			for _, group := range groups {
-				letters := defaultLetterTopic(prefix, topic, group)
-				for _, name := range []string{letters, letters + NotesSuffix} {
-					if err := configs.CheckLetterTopicName(name, prefix+"shop."); err != nil || owners[name] != "" {
-						t.Errorf("%s of %s gets %s: error %v, other owner %q", group, topic, name, err, owners[name])
-					}
-					owners[name] = group + " of " + topic
-				}
-			}
+// The names with a hash are those that commit 6f8bcdcff gives.
+func TestDefaultLetterTopicsOfBothReleasesAreKnown(t *testing.T) {
+	for _, c := range []struct {
+		name, group      string
+		isDefault, isOld bool
+	}{
+		{"dlq.queue.g", "g", true, false},
+		{"dead.dlq.queue.g", "g", true, false},
+		{"jobs.dlq.g", "g", true, true},
+		{"dlq.jobs.dlq.g", "g", true, true},
+		{"jobs.dlq.b-c-7e39c58125ba", "b c", true, true},
+		{"dlq.queue.other", "g", false, false},
+		{"jobs.dlq.other", "g", false, false},
+		{"dlq.g", "g", false, false},
+	} {
+		topics := []string{"more", "jobs"}
+		if IsDefaultLetterTopic(c.name, c.group, topics) != c.isDefault || IsOldDefaultLetterTopic(c.name, c.group, topics) != c.isOld {
+			t.Errorf("want %+v", c)
 		}
 	}
 }
@@ -32,12 +29,14 @@ func TestFailureDefaultsFitTheCluster(t *testing.T) {
 		support                Support
 		maxDelay, delay, topic string
 	}{
-		{Support{}, "", "30000", "a.dlq.g"},
-		{Support{}, "5000", "5000", "a.dlq.g"},
-		{Support{LacksOptions: true, LetterPrefix: "dlq."}, "", "", "dlq.a.dlq.g"},
+		{Support{}, "", "30000", "dlq.queue.g"},
+		{Support{}, "5000", "5000", "dlq.queue.g"},
+		{Support{LacksOptions: true, LetterPrefix: "dlq."}, "", "", "dlq.queue.g"},
+		{Support{LacksOptions: true, LetterPrefix: "dead."}, "", "", "dead.dlq.queue.g"},
+		{Support{LetterPrefix: "dead."}, "", "30000", "dlq.queue.g"},
 		{Support{LacksOptions: true, LacksLetters: true}, "", "", ""},
 	} {
-		got := c.support.FailureDefaults("g", []string{"b", "a"}, c.maxDelay)
+		got := c.support.FailureDefaults("g", c.maxDelay)
 		if got[RetryDelayKey] != c.delay || got[LetterTopicKey] != c.topic {
 			t.Errorf("%+v gives %v", c, got)
 		}

@@ -122,6 +122,10 @@ func (c *Creation) createLetterTopic(ctx context.Context, cl *kgo.Client, name s
 
 // letterTopicError adds the alternatives to an error about a topic that the user has not named.
 func (c *Creation) letterTopicError(name string, err error) error {
+	if c.isLetterTopicDefault && errors.Is(err, kerr.TopicAuthorizationFailed) {
+		return fmt.Errorf("dead-letter topic %s (it has the permissions of its group only if all nodes run this gregor; "+
+			"--dead-letter-topic names another one, or none): %w", human.Text(name), err)
+	}
 	if c.isLetterTopicDefault {
 		return fmt.Errorf("dead-letter topic %s (--dead-letter-topic names another one, or none): %w", human.Text(name), err)
 	}

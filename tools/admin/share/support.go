@@ -100,6 +100,9 @@ func askVersions(ctx context.Context, cl *kgo.Client) (nodes []int32, answers []
 
 // CheckLetterTopic returns an error if a broker may not write to a dead-letter topic with this name.
 func (s Support) CheckLetterTopic(name string) error {
+	if !s.LacksOptions && extensions.IsQueueLetterTopic(name) {
+		s.LetterPrefix = ""
+	}
 	err := configs.CheckLetterTopicName(name, s.LetterPrefix)
 	if err != nil && s.IsPrefixAssumed {
 		return fmt.Errorf("%w; to use another prefix of these brokers, the user needs DESCRIBE_CONFIGS on the cluster", err)

@@ -59,7 +59,7 @@ func failureSettings(q spec.Queue, present Queue, support share.Support, prunes 
 		maxDelay = cmp.Or(maxDelay, present.Own[maxKey])
 	}
 	maxDelay, _ = canonical(configs.Group, maxKey, maxDelay) // planSettings reports the error
-	defaults := support.FailureDefaults(q.Name, q.Topics, maxDelay)
+	defaults := support.FailureDefaults(q.Name, maxDelay)
 	for key, declined := range share.Declined {
 		text, isDeclared := wanted[key]
 		value, _ := canonical(configs.Group, key, text)
@@ -69,7 +69,7 @@ func failureSettings(q spec.Queue, present Queue, support share.Support, prunes 
 			if value == declined && !isStored && (!isNew || support.Lacks(key)) { // a missing key has the same effect
 				delete(wanted, key)
 			}
-		case key == letterTopicKey && support.IsDefaultLetterTopic(stored, q.Name, slices.Concat(q.Topics, present.Topics)):
+		case key == letterTopicKey && share.IsDefaultLetterTopic(stored, q.Name, slices.Concat(q.Topics, present.Topics)):
 			wanted[key] = stored
 		case support.Lacks(key):
 		case isStored && prunes, isNew && !isStored:

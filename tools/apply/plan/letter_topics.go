@@ -120,7 +120,7 @@ func (p *planner) checkLetterTopic(q spec.Queue, t spec.Topic) {
 func (p *planner) letterTopicProblem(q spec.Queue, t spec.Topic, isNew bool) string {
 	present, exists := p.state.Topics[t.Name]
 	takesLetters, _ := canonical(configs.Topic, takesLettersKey, cmp.Or(t.Config[takesLettersKey], "true"))
-	isDefault := p.state.Support.IsDefaultLetterTopic(t.Name, q.Name, q.Topics)
+	isDefault := share.IsDefaultLetterTopic(t.Name, q.Name, q.Topics)
 	isForeign := exists && p.implied[t.Name] && !strings.EqualFold(present.Own[takesLettersKey], "true")
 	policyKey := prop.CleanupPolicy.Name()
 	policy := cmp.Or(t.Config[policyKey], present.Own[policyKey], present.Inherited[policyKey])

@@ -801,7 +801,7 @@ func creationFields(r *web.Request) templ.Component {
 		if templ_7745c5c3_Err != nil {
 			return templ_7745c5c3_Err
 		}
-		templ_7745c5c3_Err = web.Input(r, "text", web.Field{Name: "dead-letter-topic", Label: "Dead-letter topic", Placeholder: "TOPIC.dlq.NAME",
+		templ_7745c5c3_Err = web.Input(r, "text", web.Field{Name: "dead-letter-topic", Label: "Dead-letter topic", Placeholder: "dlq.queue.NAME",
 			Help: "It gets the records that are rejected or given up, and is created if necessary. Write none to drop them."}).Render(ctx, templ_7745c5c3_Buffer)
 		if templ_7745c5c3_Err != nil {
 			return templ_7745c5c3_Err
