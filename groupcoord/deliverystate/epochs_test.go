@@ -79,6 +79,7 @@ func TestLoadTruncatesAState(t *testing.T) {
 	log := Epochs{{0, 0}, {1, 50}}
 	want := State{StateEpoch: 1, LeaderEpoch: 1, StartOffset: 10, DeliveryCompleteCount: 25, Checkpoint: Checkpoint{Sequence: 7, End: 50, Mark: Due{5, 6}},
 		Batches: []Batch{{10, 10, Available, 2}, {45, 49, Acknowledged, 1}}, Epochs: log}
+	want.Failures.Truncate(50)
 	for range 2 { // the first answer is lost
 		if got := s.do(s.Load(epochsKey, 1, log, 0)); !reflect.DeepEqual(got, want) {
 			t.Fatalf("got  %+v\nwant %+v", got, want)

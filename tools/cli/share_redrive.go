@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor/tools/admin"
+	"github.com/gregorbroker/gregor/tools/admin/preview"
 	"github.com/gregorbroker/gregor/tools/admin/share"
 	"github.com/gregorbroker/gregor/tools/cli/command"
 	"github.com/gregorbroker/gregor/tools/human"
@@ -24,24 +25,26 @@ func newShareRedriveCommand(o *Options) *cobra.Command {
 	var r share.RedriveOptions
 	var since, until, key, letter string
 	var causes []string
+	var originalsOnly bool
 	cmd := &cobra.Command{
-		Use: "redrive GROUP", Short: "Republish a queue's dead letters to their original partitions",
-		Long: `Appends the records of a group's dead letters to the partitions that they came from. It stops at
-the letters that existed at its start. If a letter has no copy of its record, it reads the original.
-The topic DEAD-LETTER-TOPIC.redriven records which letters were sent, in the same transactions.
-So the command may be interrupted and repeated, with any filters, and sends no letter twice. Of two
-runs for the same group, the later one continues, and the earlier one exits with an error.
-A letter is unsendable if its record or its partition no longer exists, or if the record is too large.
+		Use: "redrive GROUP", Short: "Deliver a queue's failed jobs again",
+		Long: `Delivers the jobs of a group's dead letters again, and the jobs that it has dropped without a letter.
+Only this group gets them, in the order of their keys if it has one, and with all their deliveries.
+The queue remembers the letters, so the command may be interrupted and repeated, with any filters,
+and sends no letter twice. It stops at the letters that existed at its start.
 Without --cause, it leaves out the jobs that an operator has skipped, and those whose header
-gregor-deliver-at still cannot be read.
+gregor-deliver-at cannot be read.
 
-A killed or replaced run can leave up to 10,000 aborted records, which groups with read_uncommitted get.
-A redrive during a backup, or just before a failover, may be repeated in the other cluster. A second
-letter for the same job counts as a duplicate only within 100,000 letters. A letter without a copy is
-unsendable if the record at its offset is over a minute newer, as in a topic that was created again.
-The user needs Describe and DescribeConfigs on the group, Read and Write on its topics, Read on the
-dead-letter topic, Create, Read and Write on DEAD-LETTER-TOPIC.redriven, and Write on the transactional
-id GROUP.gregor-redrive.`,
+If the record of a job is deleted, the command appends the letter's copy to the partition. Every
+group that reads the topic gets that copy, so the command names them and asks; a script needs
+--execute. A killed run can leave up to 10,000 aborted copies, which groups with read_uncommitted get.
+A letter is unsendable if the group no longer reads its topic, or if its record is deleted and its
+copy is missing or too large.
+
+A second letter for the same job counts as a duplicate only within 100,000 letters. --since and
+--until select jobs without a letter by the minute.
+The user needs Read and DescribeConfigs on the group, and Read on its topics and its dead-letter topic.
+Copies need Write on their topic, and on the transactional id GROUP.gregor-redrive.`,
 		Example: `  gregor share redrive senders --dry-run -b broker:9092
   gregor share redrive senders --since 2h --key ann -n 10
   gregor share redrive senders -o json | jq .sent`,
@@ -72,7 +75,7 @@ id GROUP.gregor-redrive.`,
 				}
 				r.Filter.Causes = append(r.Filter.Causes, cause)
 			}
-			r.DryRun = command.DryRun(cmd)
+			r.DryRun, r.MayCopy = command.DryRun(cmd), !originalsOnly
 			return o.Run(func(cl *kgo.Client) error { return runRedrive(cmd, o, &r, cl, args[0]) })
 		},
 	}
@@ -85,7 +88,8 @@ id GROUP.gregor-redrive.`,
 	f.StringVar(&until, "until", "", "only letters written before this `time`")
 	f.StringVar(&letter, "letter", "", "only the letter at this `partition:offset` of the dead-letter topic, whatever its cause")
 	f.Int64VarP(&r.Count, "count", "n", 0, "send at most this `number` of letters")
-	f.BoolVar(&r.IgnoreTimestamps, "ignore-timestamps", false, "send the record at the offset of a letter without a copy, even if it is newer than the letter")
+	f.BoolVar(&r.IgnoreTimestamps, "ignore-timestamps", false, "in a restored topic, take the record at a letter's offset even if it is newer than the letter")
+	f.BoolVar(&originalsOnly, "originals-only", false, "append no copy; a letter whose record is deleted is unsendable")
 	f.BoolVar(&r.SkipUnsendable, "skip-unsendable", false, "exit with 0 although letters are unsendable")
 	f.StringVar(&r.LetterTopic, "dead-letter-topic", "", "`topic` with the letters (default: that of the group)")
 	return command.Acts(cmd)
@@ -121,7 +125,18 @@ func runRedrive(cmd *cobra.Command, o *Options, f *share.RedriveOptions, cl *kgo
 		defer stop()
 	}
 	f.Open, f.Warn = o.Open, func(text string) { fmt.Fprintln(cmd.ErrOrStderr(), "gregor:", text) }
+	if f.MayCopy && !f.DryRun && !command.Executes(cmd) {
+		if err := confirmCopies(ctx, cmd, f, cl, name); err != nil {
+			return err
+		}
+	}
 	result, err := share.Named(f.Run)(ctx, cl, name)
+	if result != nil && f.DryRun {
+		result.Consequences = preview.Copies(ctx, cl, result)
+		if !o.JSON() {
+			printConsequences(cmd, result.Consequences)
+		}
+	}
 	switch {
 	case result == nil:
 		return err
@@ -129,6 +144,27 @@ func runRedrive(cmd *cobra.Command, o *Options, f *share.RedriveOptions, cl *kgo
 		return errors.Join(err, command.JSON(cmd.OutOrStdout(), []*share.Redriven{result}))
 	}
 	return errors.Join(err, command.Table(cmd.OutOrStdout(), func(t io.Writer) { printRedriven(t, result) }))
+}
+
+var errUnconfirmedCopies = errors.New("nothing was changed; add --execute to append the copies, " +
+	"or --originals-only --skip-unsendable to send only the other jobs")
+
+// confirmCopies asks before copies are appended. If none is needed now, it forbids them.
+func confirmCopies(ctx context.Context, cmd *cobra.Command, f *share.RedriveOptions, cl *kgo.Client, name string) error {
+	dryRun := *f
+	dryRun.DryRun = true
+	result, err := share.Named(dryRun.Run)(ctx, cl, name)
+	if result == nil || !result.Complete {
+		return err
+	}
+	if f.MayCopy = result.Copies > 0; !f.MayCopy {
+		return nil
+	}
+	printConsequences(cmd, preview.Copies(ctx, cl, result))
+	if !command.Asks(cmd) {
+		return errUnconfirmedCopies
+	}
+	return command.Confirm(cmd, "Append "+human.Count(int(result.Copies), "copy", "copies")+"?")
 }
 
 func printRedriven(t io.Writer, r *share.Redriven) {
@@ -142,7 +178,7 @@ func printRedriven(t io.Writer, r *share.Redriven) {
 	for _, p := range r.Partitions {
 		fmt.Fprintf(t, "%s\t%d\t%d\t%d\t%d\t%d\n", human.Text(p.Topic), p.Partition, p.Sent, p.SentBefore, p.Duplicates, p.Unsendable)
 	}
-	fmt.Fprintf(t, "%s: %s %s\n", human.Text(r.Group), human.Count(int(r.Sent), "letter", "letters"), done)
+	fmt.Fprintf(t, "%s: %s %s\n", human.Text(r.Group), r.Amount(), done)
 	if n := r.LeftOut.Skipped; n > 0 {
 		fmt.Fprintf(t, "left out: %s that an operator has skipped; send such jobs with --cause skipped\n", human.Count(int(n), "job", "jobs"))
 	}

@@ -2,8 +2,11 @@ package share
 
 import (
 	"cmp"
+	"encoding/binary"
 	"encoding/json"
 	"github.com/gregorbroker/gregor/internal/lazyregexp"
+	"github.com/gregorbroker/gregor/protocol/failures"
+	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/protocol/jobformat"
 	"github.com/gregorbroker/gregor/tools/human"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -13,12 +16,6 @@ import (
 	"strings"
 	"time"
 )
-
-// letterHeaders is the prefix of the headers that say where a dead letter is from (KIP-1191).
-const letterHeaders = "__dlq.errors."
-
-// LetterGroupHeader names the queue of a dead letter.
-const LetterGroupHeader = letterHeaders + "group"
 
 // LetterPosition is the place of a letter in its dead-letter topic.
 type LetterPosition struct {
@@ -30,8 +27,10 @@ type LetterPosition struct {
 type letter struct {
 	stored *kgo.Record
 	origin topicPartition // with the present name of the topic
-	// namedTopic is the name that the topic had when the letter was written.
+	// namedTopic is the name that the topic had when the letter was written. topicID and series may be zero.
 	namedTopic string
+	topicID    ids.TopicID
+	series     jobformat.Series
 	offset     int64 // of the original record
 	cause      jobformat.Cause
 }
@@ -41,19 +40,43 @@ func parseLetter(r *kgo.Record, group string) (l letter, ok bool) {
 	l = letter{stored: r, origin: topicPartition{partition: -1}, offset: -1}
 	for _, h := range r.Headers {
 		switch h.Key {
-		case LetterGroupHeader:
+		case jobformat.GroupHeader:
 			ok = string(h.Value) == group
-		case letterHeaders + "topic":
+		case jobformat.TopicHeader:
 			l.namedTopic = string(h.Value)
 			l.origin.topic = l.namedTopic
-		case letterHeaders + "partition":
+		case jobformat.TopicIDHeader:
+			id, _ := ids.ParseUUID(string(h.Value))
+			l.topicID = ids.TopicID(id)
+		case jobformat.SeriesHeader:
+			l.series = jobformat.ParseSeries(string(h.Value))
+		case jobformat.PartitionHeader:
 			l.origin.partition = int32(numberOf(h.Value, 32))
-		case letterHeaders + "offset":
-			l.offset = numberOf(h.Value, 64)
+		case jobformat.OffsetHeader:
+			l.offset = numberOf(h.Value, 62)
 		}
 		l.cause = cmp.Or(l.cause, causeIn(h)) // the count comes first, and Apache Kafka guesses the message from it
 	}
 	return l, ok && l.origin.topic != "" && l.origin.partition >= 0 && l.offset >= 0
+}
+
+// identity returns the letter as the state of its queue knows it. The day stands for the series of a letter without one,
+// because a queue writes to one topic at a time.
+func (l *letter) identity() failures.Letter {
+	const dayMs = 24 * 60 * 60 * 1000
+	id := failures.Letter{
+		Series: l.series.Topic, Partition: l.stored.Partition, Offset: ids.Offset(l.stored.Offset), TimestampMs: l.stored.Timestamp.UnixMilli(),
+	}
+	if id.Series.IsZero() {
+		binary.BigEndian.PutUint64(id.Series[8:], uint64(id.TimestampMs/dayMs))
+	}
+	return id
+}
+
+// hasCopy reports whether the letter contains its job.
+func (l *letter) hasCopy() bool {
+	isOwn := func(h kgo.RecordHeader) bool { return !strings.HasPrefix(h.Key, jobformat.LetterHeaders) }
+	return l.stored.Key != nil || l.stored.Value != nil || slices.ContainsFunc(l.stored.Headers, isOwn)
 }
 
 // badTimeMessage begins the message for jobformat.BadTime in all versions of gregor.
@@ -63,11 +86,11 @@ const badTimeMessage = "The header gregor-deliver-at "
 // the message. If a gregor leader has stored the cause, Apache Kafka copies it into the delivery count.
 func causeIn(h kgo.RecordHeader) (why jobformat.Cause) {
 	switch text := string(h.Value); h.Key {
-	case letterHeaders + "cause":
+	case jobformat.CauseHeader:
 		why, _ = CauseNamed(text)
-	case letterHeaders + "delivery.count":
+	case jobformat.DeliveriesHeader:
 		why, _ = jobformat.SplitCount(int16(numberOf(h.Value, 16)))
-	case letterHeaders + "message":
+	case jobformat.MessageHeader:
 		for c := range jobformat.NumCauses {
 			if text == c.Message() || c == jobformat.BadTime && strings.HasPrefix(text, badTimeMessage) {
 				why = c
@@ -111,7 +134,7 @@ func numberOf(text []byte, bits int) int64 {
 func (l *letter) record() *kgo.Record {
 	r := &kgo.Record{Topic: l.origin.topic, Partition: l.origin.partition, Key: l.stored.Key, Value: l.stored.Value}
 	for _, h := range l.stored.Headers {
-		if !strings.HasPrefix(h.Key, letterHeaders) {
+		if !strings.HasPrefix(h.Key, jobformat.LetterHeaders) {
 			r.Headers = append(r.Headers, h)
 		}
 	}
@@ -138,13 +161,18 @@ type letterFilter struct {
 	Letter       *LetterPosition
 }
 
+func (f *letterFilter) selectsPartition(tp topicPartition) bool {
+	return (len(f.Topics) == 0 || slices.Contains(f.Topics, tp.topic)) && (len(f.Partitions) == 0 || slices.Contains(f.Partitions, tp.partition))
+}
+
+// selectsFailure reports whether the filter selects a failure that has happened between two times.
+func (f *letterFilter) selectsFailure(cause jobformat.Cause, first, last time.Time) bool {
+	return (len(f.Causes) == 0 || slices.Contains(f.Causes, cause)) && !last.Before(f.Since) && (f.Until.IsZero() || first.Before(f.Until))
+}
+
 func (f *letterFilter) selectsOrigin(l *letter) bool {
-	written := l.stored.Timestamp
-	return (len(f.Topics) == 0 || slices.Contains(f.Topics, l.origin.topic)) &&
-		(len(f.Partitions) == 0 || slices.Contains(f.Partitions, l.origin.partition)) &&
-		(len(f.Causes) == 0 || slices.Contains(f.Causes, l.cause)) &&
-		(f.Letter == nil || *f.Letter == LetterPosition{l.stored.Partition, l.stored.Offset}) &&
-		!written.Before(f.Since) && (f.Until.IsZero() || written.Before(f.Until))
+	return f.selectsPartition(l.origin) && f.selectsFailure(l.cause, l.stored.Timestamp, l.stored.Timestamp) &&
+		(f.Letter == nil || *f.Letter == LetterPosition{l.stored.Partition, l.stored.Offset})
 }
 
 // selectsKey also accepts a key as 'gregor share jobs' shows it, and JSON that differs only in its escapes.
@@ -173,34 +201,40 @@ func withUniformEscapes(text string) string {
 const recentLimit = 100_000
 
 // recentLetters finds the second letter of a record, which a broker writes after a timeout or an election.
-type recentLetters struct{ newer, older map[letterID]fingerprint }
+type recentLetters struct{ newer, older map[letterID]seenLetter }
 
-// letterID includes the content, because a topic that was deleted and created again has other records at the same offsets.
+// letterID includes the content, because a log may have other records at the same offsets after a loss.
 type letterID struct {
 	offset     int64
 	partition  int32
+	topicID    ids.TopicID
 	topic      uint64
 	key, value uint64
+}
+
+// seenLetter describes the latest letter of a record.
+type seenLetter struct {
+	redrive int64 // as in jobformat.Series
+	isTaken bool  // by this run
 }
 
 var hashSeed = maphash.MakeSeed()
 
 func (l *letter) id() letterID {
-	return letterID{l.offset, l.origin.partition, maphash.String(hashSeed, l.origin.topic),
+	return letterID{l.offset, l.origin.partition, l.topicID, maphash.String(hashSeed, l.origin.topic),
 		maphash.Bytes(hashSeed, l.stored.Key), maphash.Bytes(hashSeed, l.stored.Value)}
 }
 
-// first returns the first letter of a record.
-func (r *recentLetters) first(id letterID) (first fingerprint, found bool) {
-	if first, found = r.newer[id]; !found {
-		first, found = r.older[id]
+func (r *recentLetters) find(id letterID) (seen seenLetter, found bool) {
+	if seen, found = r.newer[id]; !found {
+		seen, found = r.older[id]
 	}
-	return first, found
+	return seen, found
 }
 
-func (r *recentLetters) setFirst(id letterID, first fingerprint) {
+func (r *recentLetters) set(id letterID, seen seenLetter) {
 	if r.newer == nil || len(r.newer) == recentLimit {
-		r.newer, r.older = map[letterID]fingerprint{}, r.newer
+		r.newer, r.older = map[letterID]seenLetter{}, r.newer
 	}
-	r.newer[id] = first
+	r.newer[id] = seen
 }

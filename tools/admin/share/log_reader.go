@@ -15,7 +15,7 @@ import (
 const (
 	fetchBytes = 256 << 10
 	// maxKeptFetches limits the partitions whose last fetch is kept for logReader.at.
-	maxKeptFetches = 16
+	maxKeptFetches = 64
 	// retryTimeout is the time for which a broker may be unavailable, or a fetch may make no progress.
 	retryTimeout = txnTimeout + 15*time.Second
 )

@@ -7,51 +7,58 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
+	"github.com/gregorbroker/gregor/protocol/failures"
+	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/protocol/jobformat"
+	"github.com/gregorbroker/gregor/protocol/logread"
 	"github.com/gregorbroker/gregor/tools/admin"
-	"github.com/gregorbroker/gregor/tools/admin/topic"
 	"github.com/gregorbroker/gregor/tools/human"
 )
+
+// RedriveOptions select the failed jobs that Run delivers again.
+type RedriveOptions struct {
+	LetterTopic            string
+	Filter                 letterFilter
+	Count                  int64
+	DryRun, SkipUnsendable bool
+	// MayCopy lets Run append the copy in a letter whose record is gone. Every reader of the topic gets that copy.
+	MayCopy bool
+	// IgnoreTimestamps takes the record at the offset of a letter, even if it is newer than the letter.
+	IgnoreTimestamps bool
+	// Open returns another client of the cluster, for the transactions of the copies.
+	Open func(...kgo.Opt) (*kgo.Client, error)
+	// Warn gets a line for the user before the first copy is sent.
+	Warn func(text string)
+}
 
 // redrive is one run of gregor share redrive.
 type redrive struct {
 	*RedriveOptions
-	cl           *kgo.Client
+	*Targets
 	logs         *logReader
-	group        string
-	letters      *kmsg.MetadataResponseTopic
-	ends         []logRange // of the dead-letter topic, at the start
-	readsAborted bool       // the group is read_uncommitted
+	logsOf       map[string]*jobLog
+	letterTopic  string
+	isOwnTopic   bool       // the queue writes its letters to letterTopic
+	ends         []logRange // of letterTopic, at the start
+	readsAborted bool       // the group is read_uncommitted, and the user was not told yet
 	scheduled    bool       // the group reads the header gregor-deliver-at
-	// targets has the topics to which letters may be sent. A client that can write a letter must not be able to
-	// write to any topic with the operator's permissions.
-	targets map[string]target
-	renames []topic.Renamed // nil until a letter names another topic
 
-	// appended reads the records of earlier runs. A reader keeps one fetch per partition, and `logs` reads the failed records.
-	appended  *logReader
-	logStarts map[topicPartition]int64 // of the targets, as far as they were read
+	notes       *sentLetters // nil if there are none
+	hiddenNotes error        // set if the user may not see whether there are notes
+	// appended reads the records of the notes. A reader keeps one fetch per partition, and `logs` reads the failed records.
+	appended *logReader
 
-	sent    *sentLetters
-	sender  *sender // nil in a dry run
-	recent  recentLetters
-	taken   int64 // letters that were sent, or are in the open transaction
-	counts  map[topicPartition]*LetterCounts
-	leftOut LeftOut
-	problem error // why the first unsendable letter is unsendable
-}
-
-// target is a topic that gets letters back.
-type target struct {
-	partitions, maxBytes int
-	id                   [8]byte // as in a receipt
+	copier            *copier // nil until it is needed
+	copies, copyBytes int     // of all steps
+	recent            recentLetters
+	taken             int64 // jobs that were sent, or are in a step
+	counts            map[topicPartition]*LetterCounts
+	leftOut           LeftOut
+	problem           error // why the first unsendable letter is unsendable
 }
 
 var (
@@ -59,78 +66,101 @@ var (
 	errInterrupted = errors.New("interrupted; repeat the command to send the other letters")
 )
 
-func newRedrive(ctx context.Context, cl *kgo.Client, g *Group, f *RedriveOptions) (*redrive, error) {
+// Run returns a result also with an error, if it has begun to read letters.
+func (f *RedriveOptions) Run(ctx context.Context, cl *kgo.Client, g *Group) (*Redriven, error) {
+	if !g.exists {
+		return nil, errNoGroup
+	}
 	own, err := g.settings(ctx)
 	if err != nil {
 		return nil, err
 	}
-	name := cmp.Or(f.LetterTopic, own[prop.ErrorsDeadletterqueueTopicName.Name()])
-	switch {
-	case !g.exists && (name == "" || len(f.Filter.Topics) == 0):
-		return nil, errNoGroup
-	case name == "":
-		return nil, errors.New("it has no dead-letter topic; name its former one with --dead-letter-topic")
-	}
-	r := &redrive{RedriveOptions: f, cl: cl, logs: newLogReader(cl), group: g.name, counts: map[topicPartition]*LetterCounts{},
-		readsAborted: !f.DryRun && own[prop.ShareIsolationLevel.Name()] != "read_committed"}
-	r.appended, r.logStarts = newLogReader(cl), map[topicPartition]int64{}
-	r.scheduled = queueSettings(own).isOn("scheduled")
-	if r.ends, err = resolve(ctx, cl, admin.Position{}, name); err != nil {
+	r := &redrive{RedriveOptions: f, logs: newLogReader(cl), appended: newLogReader(cl), logsOf: map[string]*jobLog{},
+		counts: map[topicPartition]*LetterCounts{}, scheduled: queueSettings(own).isOn("scheduled")}
+	r.letterTopic = cmp.Or(f.LetterTopic, own[LetterTopicKey])
+	r.isOwnTopic = r.letterTopic == own[LetterTopicKey]
+	r.readsAborted = !f.DryRun && own[prop.ShareIsolationLevel.Name()] != "read_committed"
+	defer func() {
+		if r.copier != nil {
+			r.copier.cl.Close()
+		}
+	}()
+	if err := r.findTargets(ctx, cl, g.name); err != nil {
 		return nil, err
 	}
-	if r.letters, err = r.logs.topic(name).Describe(ctx); err != nil {
-		return nil, fmt.Errorf("topic %s: %w", human.Text(name), err)
+	if err := r.findLetters(ctx); err != nil {
+		return nil, err
 	}
-	return r, r.findTargets(ctx, g)
+	return r.run(ctx)
 }
 
-func (r *redrive) findTargets(ctx context.Context, g *Group) error {
-	names := r.Filter.Topics
-	if len(names) == 0 {
-		topics, err := g.describeOffsets(ctx)
-		if err != nil {
+// findTargets reads the queue's state. That must precede findLetters, so that the state counts no unread letter.
+func (r *redrive) findTargets(ctx context.Context, cl *kgo.Client, group string) error {
+	err := logread.Retry(ctx, retryTimeout, func() (err error) {
+		if r.Targets, err = AskTargets(ctx, cl, group); err != nil {
 			return fmt.Errorf("offsets: %w", err)
 		}
-		for _, t := range topics {
-			names = append(names, t.Topic)
+		for _, t := range r.all {
+			if t.err != nil && r.Filter.selectsPartition(t.topicPartition) {
+				return fmt.Errorf("%v: %w", t.topicPartition, t.err)
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	for _, name := range r.Filter.Topics {
+		if !slices.ContainsFunc(r.all, func(t *target) bool { return t.topic == name }) {
+			return fmt.Errorf("it does not read a topic %s that you may describe; 'gregor share create' adds one", human.Text(name))
 		}
 	}
-	r.targets = map[string]target{}
-	for _, name := range names {
-		t, err := r.logs.topic(name).Describe(ctx)
-		if err != nil {
-			return fmt.Errorf("topic %s: %w", human.Text(name), err)
+	for _, t := range r.selected() {
+		if t.failed.Copies == nil {
+			continue
 		}
-		r.targets[name] = target{len(t.Partitions), maxMessageBytes(ctx, r.cl, name), [8]byte(t.TopicID[:])}
+		if err := r.settleCopies(ctx, t); err != nil {
+			return fmt.Errorf("%v: finish an interrupted redrive: %w", t.topicPartition, err)
+		}
 	}
 	return nil
 }
 
-// run returns a result also with an error, if it has begun to read letters.
-func (r *redrive) run(ctx context.Context) (_ *Redriven, err error) {
-	r.sent = newSentLetters(r.group, r.letters)
-	if !r.DryRun {
-		if err := r.sent.createTopic(ctx, r.cl); err != nil {
-			return nil, err
+// selected returns the targets that this run may change.
+func (r *redrive) selected() []*target {
+	return slices.DeleteFunc(slices.Clone(r.all), func(t *target) bool { return t.err != nil || !r.Filter.selectsPartition(t.topicPartition) })
+}
+
+func (r *redrive) findLetters(ctx context.Context) (err error) {
+	if r.letterTopic == "" {
+		if r.Filter.Letter != nil {
+			return errors.New("it has no dead-letter topic; name its former one with --dead-letter-topic")
 		}
-		// Earlier runs must be fenced before their progress is read.
-		if r.sender, err = newSender(ctx, r); err != nil {
-			return nil, err
-		}
-		defer r.sender.close()
+		return nil
 	}
-	if err := r.sent.load(ctx, r.logs, r.ends, r.DryRun); err != nil {
-		return nil, fmt.Errorf("read %s: %w", r.sent.topic, err)
+	if r.ends, err = resolve(ctx, r.cl, admin.Position{}, r.letterTopic); err != nil {
+		return err
 	}
-	err = r.readLetters(ctx)
+	return r.loadNotes(ctx)
+}
+
+func (r *redrive) run(ctx context.Context) (*Redriven, error) {
+	err := r.takeAll(ctx)
+	hasReadAll := err == nil
 	if ctx.Err() != nil {
 		err = errInterrupted
 	} else if errors.Is(err, errEnough) {
 		err = nil
 	}
-	// An abort would show the records to groups that read aborted ones, so the transaction is committed after errors too.
-	if failed := r.sender.commit(); failed != nil {
-		err = failed
+	for _, t := range r.selected() {
+		var left *failures.Waiting
+		if hasReadAll && r.isOwnTopic && len(r.ends) > 0 {
+			left = &failures.Waiting{Count: t.left, End: ids.Offset(r.ends[int(t.partition)%len(r.ends)].end)}
+		}
+		if failed := r.flush(ctx, t, left); failed != nil {
+			err = cmp.Or(err, failed)
+			break // the other partitions could each wait as long
+		}
 	}
 	result := r.result(err == nil)
 	if err == nil && r.problem != nil && !r.SkipUnsendable {
@@ -139,17 +169,22 @@ func (r *redrive) run(ctx context.Context) (_ *Redriven, err error) {
 	return result, err
 }
 
-func (r *redrive) readLetters(ctx context.Context) error {
+func (r *redrive) takeAll(ctx context.Context) error {
+	for _, t := range r.selected() {
+		if len(t.failed.Dropped) == 0 || !r.isOwnTopic || r.Filter.Letter != nil {
+			continue
+		}
+		if err := r.takeDropped(ctx, t); err != nil {
+			return err
+		}
+	}
 	for _, p := range r.ends {
 		r.recent = recentLetters{} // all letters of a record are in one partition
 		err := r.logs.each(ctx, p, false, func(record *kgo.Record) error {
-			if l, ok := parseLetter(record, r.group); ok {
-				r.followRename(ctx, &l)
-				if err := r.take(ctx, &l); err != nil {
-					return err
-				}
+			if l, isLetter := parseLetter(record, r.group); isLetter {
+				return r.read(ctx, &l)
 			}
-			return r.sender.commitIfDue()
+			return nil
 		})
 		if err != nil {
 			return err
@@ -158,138 +193,178 @@ func (r *redrive) readLetters(ctx context.Context) error {
 	return nil
 }
 
-// followRename addresses a letter to the target that has given up the name in the letter since it was written.
-func (r *redrive) followRename(ctx context.Context, l *letter) {
-	if _, isTarget := r.targets[l.namedTopic]; isTarget {
-		return
-	}
-	if r.renames == nil {
-		r.renames = topic.ListRenamed(ctx, r.cl)
-	}
-	i := slices.IndexFunc(r.renames, func(t topic.Renamed) bool { return t.Former == l.namedTopic && !t.At.Before(l.stored.Timestamp) })
-	if i >= 0 {
-		l.origin.topic = r.renames[i].Name
-	}
-}
-
-// take sends one letter of the group, if the filters select it.
-func (r *redrive) take(ctx context.Context, l *letter) error {
-	duplicate, err := r.isDuplicate(ctx, l)
-	if err != nil || !r.Filter.selectsOrigin(l) {
-		return err
-	}
-	sentBefore, err := r.wasSent(ctx, l)
+// read handles one letter of the group.
+func (r *redrive) read(ctx context.Context, l *letter) error {
+	t, err := r.find(ctx, l)
 	if err != nil {
 		return err
 	}
-	record, problem := l.record(), error(nil)
-	if !sentBefore && !duplicate || r.Filter.Key != nil {
-		if record, problem, err = r.recordOf(ctx, l); err != nil {
-			return err
-		}
-	}
-	if !r.Filter.selectsKey(record) {
+	if t == nil {
+		r.readStray(l)
 		return nil
 	}
-	counts := r.counts[l.origin]
-	if counts == nil {
-		counts = &LetterCounts{}
-		r.counts[l.origin] = counts
+	if t.err != nil || !r.Filter.selectsPartition(t.topicPartition) {
+		return nil
 	}
-	switch byDefault := len(r.Filter.Causes) == 0 && r.Filter.Letter == nil; {
-	case duplicate:
-		counts.Duplicates++
-		if !sentBefore {
-			r.sender.skip(l) // retention may delete the first letter before this one
+	isDone, err := r.take(ctx, l, t)
+	if err != nil {
+		return err
+	}
+	if isDone {
+		t.extendRun(l)
+	} else {
+		t.endRun()
+	}
+	if !isDone && l.cause != jobformat.Skipped {
+		t.left++
+	}
+	return r.afterTaking(ctx, t)
+}
+
+// readStray handles a letter from a partition that the group does not read.
+func (r *redrive) readStray(l *letter) {
+	for _, t := range r.all {
+		if t.partition == l.origin.partition {
+			t.endRun() // a user who may see the renames could find that the letter is this target's
 		}
-	case sentBefore:
-		counts.SentBefore++
-	case byDefault && l.cause == jobformat.Skipped:
-		r.leftOut.Skipped++
-	case byDefault && l.cause == jobformat.BadTime && r.scheduled && hasBadTime(record):
-		r.leftOut.BadTime++
-	case problem != nil:
-		counts.Unsendable++
-		r.problem = cmp.Or(r.problem, fmt.Errorf("offset %d of %v: %w", l.offset, l.origin, problem))
-	default:
-		if r.DryRun {
-			counts.Sent++
-		} else {
-			r.sender.send(l, record, r.targets[l.origin.topic], counts)
+	}
+	if r.Filter.selectsOrigin(l) && r.Filter.selectsKey(l.stored) {
+		r.noteUnsendable(l, errors.New("the group does not read this partition; 'gregor share create' adds a topic"))
+	}
+}
+
+// take adds a letter to its target's step if the filters select it. It reports whether no later run must send the letter.
+func (r *redrive) take(ctx context.Context, l *letter, t *target) (isDone bool, _ error) {
+	id := l.id()
+	seen, isRepeated := r.recent.find(id)
+	isDuplicate := isRepeated && (seen.isTaken || seen.redrive == l.series.Redrive)
+	seen = seenLetter{l.series.Redrive, seen.isTaken}
+	r.recent.set(id, seen)
+	isSent, err := r.wasSent(ctx, l, t)
+	if err != nil || !r.Filter.selectsOrigin(l) {
+		return isSent, err
+	}
+	j := job{record: l.stored}
+	if !isSent && !isDuplicate || r.Filter.Key != nil {
+		if j, err = r.findJob(ctx, l, t); err != nil {
+			return false, err
 		}
-		if r.taken++; r.taken == r.Count {
-			return errEnough
+	}
+	if !r.Filter.selectsKey(j.record) {
+		return isSent, nil
+	}
+	_, isTaken := t.taken.Find(ids.Offset(l.offset))
+	t.counts = r.countsOf(l.origin)
+	switch {
+	case isDuplicate || isTaken && j.isOriginal && !isSent:
+		t.counts.Duplicates++
+		return true, nil // retention may delete the first letter before this one
+	case isSent:
+		t.counts.SentBefore++
+		return true, nil
+	case r.leavesOut(l.cause, 1, r.scheduled && hasBadTime(j.record)):
+		return false, nil
+	case j.problem != nil:
+		r.noteUnsendable(l, j.problem)
+		return false, nil
+	}
+	seen.isTaken = true
+	r.recent.set(id, seen)
+	r.addToStep(l, t, j.isOriginal)
+	return true, nil
+}
+
+// wasSent reports whether an earlier run has sent a letter.
+func (r *redrive) wasSent(ctx context.Context, l *letter, t *target) (bool, error) {
+	if t.failed.IsMarked(l.identity()) {
+		return !t.hasLost(l), nil
+	}
+	return r.isNoted(ctx, l, t)
+}
+
+// leavesOut reports whether some jobs need --cause, and counts them if they do.
+func (r *redrive) leavesOut(cause jobformat.Cause, jobs int64, hasBadTime bool) bool {
+	switch {
+	case len(r.Filter.Causes) > 0 || r.Filter.Letter != nil:
+		return false
+	case cause == jobformat.Skipped:
+		r.leftOut.Skipped += jobs
+		return true
+	case cause == jobformat.BadTime && hasBadTime:
+		r.leftOut.BadTime += jobs
+		return true
+	}
+	return false
+}
+
+func (r *redrive) addToStep(l *letter, t *target, isOriginal bool) {
+	s, offset := &t.step, failures.Span{First: ids.Offset(l.offset), Last: ids.Offset(l.offset)}
+	r.taken++
+	s.counts.Sent++
+	if l.cause != jobformat.Skipped && r.isOwnTopic {
+		s.Taken++
+	}
+	if isOriginal {
+		s.Jobs.Add(offset)
+		t.taken.Add(offset)
+		return
+	}
+	s.Copied.Add(offset)
+	s.counts.Copies++
+	if !l.topicID.IsZero() && l.topicID != t.id {
+		s.counts.Foreign++
+	}
+	if r.DryRun {
+		return
+	}
+	if r.readsAborted {
+		r.readsAborted = false
+		r.Warn("the group reads aborted records, so it may get a copy twice if this command is killed; " +
+			"prevent that with 'gregor share create --isolation read_committed'")
+	}
+	record := detach(l.record())
+	s.copies = append(s.copies, record)
+	r.copies, r.copyBytes = r.copies+1, r.copyBytes+batchSize(record)
+}
+
+// afterTaking ends the run at --count, and carries out the steps that are full.
+func (r *redrive) afterTaking(ctx context.Context, t *target) error {
+	if r.Count > 0 && r.taken >= r.Count {
+		return errEnough
+	}
+	if t.step.isFull() {
+		return r.flush(ctx, t, nil)
+	}
+	if r.copies < maxTxnRecords && r.copyBytes < maxTxnBytes {
+		return nil
+	}
+	r.copies, r.copyBytes = 0, 0
+	for _, t := range r.selected() {
+		if err := r.flush(ctx, t, nil); err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
-// maxClockDifference is the time by which the clock of a producer may be ahead of the broker that writes a letter.
-const maxClockDifference = time.Minute
+func (r *redrive) countsOf(tp topicPartition) *LetterCounts {
+	if r.counts[tp] == nil {
+		r.counts[tp] = &LetterCounts{}
+	}
+	return r.counts[tp]
+}
 
-// recordOf returns the record to send for a letter. If there is a problem, the letter is unsendable.
-func (r *redrive) recordOf(ctx context.Context, l *letter) (record *kgo.Record, problem, err error) {
-	record = l.record()
-	t, ok := r.targets[l.origin.topic]
-	switch {
-	case !ok:
-		return record, errors.New("the group does not read this topic; if the topic exists, allow it with --topic"), nil
-	case int(l.origin.partition) >= t.partitions:
-		return record, errors.New("the partition does not exist"), nil
-	}
-	if record.Key == nil && record.Value == nil && len(record.Headers) == 0 {
-		original, err := r.logs.at(ctx, l.origin, l.offset)
-		if errors.Is(err, kerr.OffsetOutOfRange) {
-			return record, errors.New("the letter has no copy, and the record is deleted"), nil
-		} else if err != nil {
-			return nil, nil, err
-		}
-		if !r.IgnoreTimestamps && original.Timestamp.Sub(l.stored.Timestamp) > maxClockDifference {
-			return record, errors.New("the letter has no copy, and the record at its offset is newer, as in a topic that was created again; " +
-				"if only the producer's timestamps are ahead, add --ignore-timestamps"), nil
-		}
-		record.Key, record.Value, record.Headers = original.Key, original.Value, original.Headers
-	}
-	if batchSize(record) > t.maxBytes {
-		return record, errors.New("the uncompressed record exceeds max.message.bytes of the topic, " +
-			"which counts as 1 MiB without DESCRIBE_CONFIGS on it"), nil
-	}
-	return record, nil, nil
+func (r *redrive) noteUnsendable(l *letter, problem error) {
+	r.countsOf(l.origin).Unsendable++
+	r.problem = cmp.Or(r.problem, fmt.Errorf("offset %d of %v: %w", l.offset, l.origin, problem))
 }
 
 func (r *redrive) result(complete bool) *Redriven {
-	out := &Redriven{Group: r.group, DeadLetterTopic: *r.letters.Topic, DryRun: r.DryRun, Complete: complete, Partitions: []RedrivenPartition{}}
+	out := &Redriven{Group: r.group, DeadLetterTopic: r.letterTopic, DryRun: r.DryRun, Complete: complete, Partitions: []RedrivenPartition{}}
 	out.LeftOut = r.leftOut
 	for _, tp := range slices.SortedFunc(maps.Keys(r.counts), topicPartition.compare) {
 		out.Partitions = append(out.Partitions, RedrivenPartition{tp.topic, tp.partition, *r.counts[tp]})
 		out.add(*r.counts[tp])
 	}
 	return out
-}
-
-// RedriveOptions select the dead letters that Run sends back.
-type RedriveOptions struct {
-	LetterTopic            string
-	Filter                 letterFilter
-	Count                  int64
-	DryRun, SkipUnsendable bool
-	// IgnoreTimestamps sends the record at the offset of a letter without a copy, even if it is newer than the letter.
-	IgnoreTimestamps bool
-	// Open returns another client of the cluster, for the transactions.
-	Open func(...kgo.Opt) (*kgo.Client, error)
-	// Warn gets a line for the user before the first letter is sent.
-	Warn func(text string)
-}
-
-// Run returns a result also with an error, if it has begun to read letters.
-func (f *RedriveOptions) Run(ctx context.Context, cl *kgo.Client, g *Group) (*Redriven, error) {
-	r, err := newRedrive(ctx, cl, g, f)
-	if err != nil {
-		return nil, err
-	}
-	if r.readsAborted {
-		f.Warn("the group reads aborted records, so it may get a letter twice if this command is killed; " +
-			"prevent that with 'gregor share create --isolation read_committed'")
-	}
-	return r.run(ctx)
 }

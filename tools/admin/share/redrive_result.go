@@ -1,5 +1,10 @@
 package share
 
+import (
+	"github.com/gregorbroker/gregor/tools/admin/consequence"
+	"github.com/gregorbroker/gregor/tools/human"
+)
+
 // Redriven is the result of gregor share redrive. Its JSON names must not change, because scripts use them.
 type Redriven struct {
 	Group           string `json:"group"`
@@ -7,8 +12,22 @@ type Redriven struct {
 	DryRun          bool   `json:"dryRun"`
 	Complete        bool   `json:"complete"` // false if the run has ended early
 	LetterCounts
-	Partitions []RedrivenPartition `json:"partitions"`
-	LeftOut    LeftOut             `json:"leftOut"`
+	Partitions   []RedrivenPartition `json:"partitions"`
+	LeftOut      LeftOut             `json:"leftOut"`
+	Consequences consequence.List    `json:"consequences,omitempty"` // of the copies; only in a dry run
+}
+
+// Amount describes Sent, such as "3 letters".
+func (r *Redriven) Amount() string {
+	letters := human.Count(int(r.Sent-r.WithoutLetter), "letter", "letters")
+	dropped := human.Count(int(r.WithoutLetter), "dropped job", "dropped jobs")
+	switch {
+	case r.DeadLetterTopic == "" || r.WithoutLetter == r.Sent && r.Sent > 0:
+		return dropped
+	case r.WithoutLetter > 0:
+		return letters + " and " + dropped
+	}
+	return letters
 }
 
 // LeftOut counts the letters that were not sent because --cause was not given.
@@ -30,9 +49,15 @@ type LetterCounts struct {
 	SentBefore int64 `json:"sentBefore"`
 	Duplicates int64 `json:"duplicates"` // second letters of a record
 	Unsendable int64 `json:"unsendable"`
+	// These three are parts of Sent.
+	WithoutLetter int64 `json:"withoutLetter"` // jobs that the group had dropped
+	Copies        int64 `json:"copies"`        // appended to the topic, because the original record is gone
+	// Foreign counts those of the copies whose job was in another topic, which no longer exists.
+	Foreign int64 `json:"foreign"`
 }
 
 func (c *LetterCounts) add(d LetterCounts) {
 	c.Sent, c.SentBefore = c.Sent+d.Sent, c.SentBefore+d.SentBefore
 	c.Duplicates, c.Unsendable = c.Duplicates+d.Duplicates, c.Unsendable+d.Unsendable
+	c.WithoutLetter, c.Copies, c.Foreign = c.WithoutLetter+d.WithoutLetter, c.Copies+d.Copies, c.Foreign+d.Foreign
 }

@@ -7,7 +7,7 @@
 //	Resetting      → ListOffsets, AlterShareGroupOffsets
 //	Delete         → DeleteGroups, IncrementalAlterConfigs
 //	JobFilter      → extensions.ListJobs, to the leaders; MovedJob sends extensions.ChangeJob
-//	RedriveOptions → Fetch from the dead-letter topic, Produce in transactions
+//	RedriveOptions → Fetch from the dead-letter topic, the call Redrive, and Produce for copies
 package share
 
 // Report is the state of a share group. Its JSON names must not change, because scripts use them.

@@ -3,23 +3,23 @@ package share
 import (
 	"bytes"
 	"context"
-	"crypto/sha256"
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/logread"
 	"github.com/gregorbroker/gregor/tools/admin"
-	"github.com/gregorbroker/gregor/tools/admin/topic"
+	"github.com/gregorbroker/gregor/tools/human"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 	"slices"
 	"strings"
 	"time"
 )
 
-// NotesSuffix follows the name of a dead-letter topic in the name of the topic in which redrive notes the sent letters.
+// Before redrives were a part of a queue's state, the command noted the sent letters in a topic. It only reads these
+// notes, and marks their letters in the state.
+
+// NotesSuffix follows the name of a dead-letter topic in the name of its notes.
 const NotesSuffix = ".redriven"
 
 const (
@@ -28,16 +28,12 @@ const (
 	bitmapBytes  = blockOffsets / 8
 	// receiptsKey begins the keys of receipts, in the place where the key of a bitmap has a topic id.
 	receiptsKey = "receipts"
-	// fenceKey begins the key of the first record of each transaction. Readers ignore that record.
-	fenceKey = "fence"
 	// olderBitsHeader contains those bits of a bitmap that a release without receipts has set. Without the header, these are all.
 	olderBitsHeader = "older-bits"
 )
 
-// sentLetters says which letters of a group were sent. It is stored in a compacted topic with one partition.
-//
-// Each letter gets a receipt, which stays valid when a restore or a mirror gives the topics new ids. Earlier releases
-// wrote bitmaps for the id of the dead-letter topic, which are still read.
+// sentLetters contains the notes of one group. A receipt stays valid when a restore or a mirror gives the topics new ids,
+// whereas a bitmap is for one id of the dead-letter topic.
 //
 // The records of bitmaps and of receipts are:
 //
@@ -54,14 +50,11 @@ const (
 // The fingerprint begins the SHA-256 of the letter's partition, offset and timestamp, and the job's partition, offset
 // and topic name. Numbers have 64 bits, big-endian.
 type sentLetters struct {
-	topic    string
-	replicas int16
-	group    string
-	topicID  string // of the dead-letter topic, in hex
+	group   string
+	topicID string // of the dead-letter topic, in hex
 
 	receipts map[fingerprint]receipt        // of earlier runs
 	bitmaps  map[blockID]map[string]*bitmap // by topic id
-	changed  map[blockID][]pendingReceipt   // since the last transaction
 }
 
 // bitmap has one bit for each offset of a block.
@@ -71,51 +64,41 @@ type bitmap struct {
 	written   time.Time
 }
 
-// pendingReceipt is a letter of the next transaction. Its record, which is nil for a duplicate, has no offset yet.
-type pendingReceipt struct {
-	letter  fingerprint
-	topicID [8]byte
-	record  *kgo.Record
-}
-
 // blockID identifies the block of offsets that begins at `first` in a partition of the dead-letter topic.
 type blockID struct {
 	partition int32
 	first     int64
 }
 
-func newSentLetters(group string, letters *kmsg.MetadataResponseTopic) *sentLetters {
-	return &sentLetters{topic: *letters.Topic + NotesSuffix, replicas: int16(len(letters.Partitions[0].Replicas)),
-		group: group, topicID: hex.EncodeToString(letters.TopicID[:]),
-		receipts: map[fingerprint]receipt{}, bitmaps: map[blockID]map[string]*bitmap{}, changed: map[blockID][]pendingReceipt{}}
-}
-
-func (s *sentLetters) createTopic(ctx context.Context, cl *kgo.Client) error {
-	if found, err := admin.DescribeTopics(ctx, cl, []string{s.topic}); err == nil && found.Err(s.topic) == nil {
-		return nil // so that later runs need no permission to create topics
+// loadNotes reads the notes of the letters that still exist.
+func (r *redrive) loadNotes(ctx context.Context) error {
+	letters, err := r.logs.topic(r.letterTopic).Describe(ctx)
+	if err != nil {
+		return fmt.Errorf("topic %s: %w", human.Text(r.letterTopic), err)
 	}
-	spec := topic.Spec(s.topic, 1, s.replicas, map[string]*string{prop.CleanupPolicy.Name(): new("compact")})
-	_, err := topic.Create(ctx, cl, spec, topic.How{})
-	if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
-		return fmt.Errorf("create the topic %s, which records the sent letters: %w", s.topic, err)
+	name := r.letterTopic + NotesSuffix
+	_, err = r.logs.topic(name).Describe(ctx)
+	if errors.Is(err, kerr.UnknownTopicOrPartition) || errors.Is(err, kerr.InvalidTopicException) {
+		return nil
 	}
-	return nil
-}
-
-// load reads the blocks of the letters that still exist. If transactions of other runs are open, it waits for them.
-func (s *sentLetters) load(ctx context.Context, logs *logReader, letters []logRange, mayBeMissing bool) error {
-	if _, err := logs.topic(s.topic).Describe(ctx); mayBeMissing && errors.Is(err, kerr.UnknownTopicOrPartition) {
+	if errors.Is(err, kerr.TopicAuthorizationFailed) { // a broker does not tell whether the topic exists
+		r.hiddenNotes = fmt.Errorf("earlier redrives may have noted it in %s: %w", name, err)
 		return nil
 	}
 	var all []logRange
-	err := logread.Retry(ctx, retryTimeout, func() (err error) {
-		all, err = resolve(ctx, logs.cl, admin.Position{}, s.topic)
+	err = logread.Retry(ctx, retryTimeout, func() (err error) {
+		all, err = resolve(ctx, r.cl, admin.Position{}, name)
 		return err
 	})
-	if err != nil {
-		return err
+	if err == nil {
+		r.notes = &sentLetters{group: r.group, topicID: hex.EncodeToString(letters.TopicID[:]),
+			receipts: map[fingerprint]receipt{}, bitmaps: map[blockID]map[string]*bitmap{}}
+		err = r.logs.each(ctx, all[0], true, func(note *kgo.Record) error { return r.notes.apply(note, r.ends) })
 	}
-	return logs.each(ctx, all[0], true, func(r *kgo.Record) error { return s.apply(r, letters) })
+	if err != nil {
+		return fmt.Errorf("read %s: %w", name, err)
+	}
+	return nil
 }
 
 // apply ignores the notes of other groups, and those of deleted letters.
@@ -172,40 +155,4 @@ func (s *sentLetters) hasBit(l *letter) bool {
 		}
 	}
 	return false
-}
-
-// add notes a letter for the next transaction. The record is nil for a duplicate.
-func (s *sentLetters) add(l *letter, record *kgo.Record, to target) {
-	id, _, _ := bitOf(l)
-	s.changed[id] = append(s.changed[id], pendingReceipt{l.fingerprint(), to.id, record})
-}
-
-func (s *sentLetters) key(kind string, id blockID) []byte {
-	return fmt.Appendf(nil, "%s %s\n%d %d", kind, s.group, id.partition, id.first)
-}
-
-// fence returns a record without content. Compaction keeps one per group.
-func (s *sentLetters) fence() *kgo.Record {
-	return &kgo.Record{Topic: s.topic, Key: []byte(fenceKey + " " + s.group), Value: []byte{}}
-}
-
-// takeReceipts returns the records that store the receipts of the added letters, whose records must have been produced.
-// Each key ends with a hash of its value, so that compaction removes no receipt.
-func (s *sentLetters) takeReceipts() (out []*kgo.Record) {
-	for id, pending := range s.changed {
-		var data []byte
-		for _, p := range pending {
-			sent := receipt{offset: -1}
-			if p.record != nil {
-				sent = receipt{p.topicID, p.record.Offset, p.record.Timestamp.UnixMilli()}
-			}
-			data = appendReceipt(data, p.letter, sent)
-		}
-		for value := range slices.Chunk(data, bitmapBytes) {
-			sum := sha256.Sum256(value)
-			out = append(out, &kgo.Record{Topic: s.topic, Key: fmt.Appendf(s.key(receiptsKey, id), " %x", sum[:8]), Value: value})
-		}
-	}
-	clear(s.changed)
-	return out
 }
