@@ -133,7 +133,8 @@ func (n *Node) sources() []monitor.Source {
 		partitions := func() int { return b.Image().Topics.PartitionCount() }
 		list = append(list, monitor.LimitPartitions(int(n.cfg.Values.Int(prop.GregorMetricsPartitionsMax)), partitions,
 			monitor.Replicas(of.Replicas), monitor.Topics(n.cfg.ID, b.Image), monitor.Lag(maxGroups, of.Groups.EachGroup, b.LogStarts, b.LogEnds, b.RecordAges),
-			monitor.ShareLag(maxGroups, of.ShareStates.Each, b.TopicName, b.ShareBacklogs, b.RecordAges), monitor.ShareGroups(of.ShareGroups.Each, b.TopicName))...)
+			monitor.ShareLag(maxGroups, of.ShareStates.Each, b.TopicName, b.ShareBacklogs, b.RecordAges), monitor.ShareGroups(of.ShareGroups.Each, b.TopicName),
+			monitor.DeadLetters(of.ShareStates.Each, b.Image, b.LogStarts, b.LogEnds))...)
 	}
 	return list
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/protocol/jobformat"
 )
 
 func (s *services) getTopicRoles(in api.Incoming[[]ids.TopicID, []extensions.TopicRole]) {
@@ -49,6 +50,9 @@ func (s *services) topicRoles(client *authz.Client, wanted []ids.TopicID) []exte
 	hasHiddenQueue := map[string]bool{} // one entry stands for all, so that the client does not learn their number
 	img.Configs.EachOf(image.GroupResource, func(group string, own map[string]string) {
 		topic := own[prop.ErrorsDeadletterqueueTopicName.Name()]
+		if topic != "" { // the notes of redrives from before they were a part of the queue's state
+			add(topic+jobformat.NotesSuffix, extensions.RoleDeadLetters, "")
+		}
 		switch _, isVisible := visible[topic]; {
 		case !isVisible:
 		case mayDescribe(s.authorizer, client, kmsg.ACLResourceTypeGroup, group):

@@ -24,10 +24,8 @@ type counters struct {
 	lostDeadLetters atomic.Int64 // records that could not be written to the dead-letter topic
 	deleted         atomic.Int64 // offsets that were deleted from the log before they were finished
 	givenUp         [jobformat.NumCauses]atomic.Int64
-	// discardedAt is the last system time, in ms, at which records were discarded (window.GivenUp), and reportedAt that of
-	// the last call of Options.Discarded. Both are 0 before the first time.
-	discardedAt atomic.Int64
-	reportedAt  [jobformat.NumCauses]atomic.Int64
+	// reportedAt is the system time, in ms, of the last call of Options.Discarded, or 0.
+	reportedAt [jobformat.NumCauses]atomic.Int64
 	// expiries is the length of the latest series of expired locks, and expiredAt the time of the last one, in ms.
 	expiries, expiredAt atomic.Int64
 
@@ -37,7 +35,6 @@ type counters struct {
 func (c *counters) stats(k deliverystate.Key) extensions.ShareStats {
 	x := extensions.ShareStats{Group: k.Group, TopicID: k.TopicID, Partition: k.Partition,
 		Redeliveries: c.redeliveries.Load(), DeadLetters: c.deadLetters.Load(), LostDeadLetters: c.lostDeadLetters.Load(), Deleted: c.deleted.Load()}
-	x.DiscardedAtMs = c.discardedAt.Load()
 	for why := range jobformat.NumCauses {
 		if n := c.givenUp[why].Load(); n > 0 {
 			if x.GivenUp == nil {
@@ -75,7 +72,6 @@ func (p *Partition) countGivenUp() {
 			continue
 		}
 		now := p.service.Now().UnixMilli()
-		c.discardedAt.Store(now)
 		if p.service.Discarded != nil && now-c.reportedAt[why].Load() >= discardedIntervalMs {
 			c.reportedAt[why].Store(now)
 			go p.service.Discarded(p.key, g.First, jobformat.Cause(why))

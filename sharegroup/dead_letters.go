@@ -5,6 +5,7 @@ import (
 
 	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/internal/backoff"
+	"github.com/gregorbroker/gregor/protocol/failures"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/sharegroup/window"
 )
@@ -37,8 +38,8 @@ type LetterResult struct {
 
 // WrittenLetters describes a batch in the dead-letter topic.
 type WrittenLetters struct {
-	LogStart, From, To ids.Offset // To is exclusive
-	Waiting            int64      // the letters that count for failures.Waiting
+	LogStart, From ids.Offset
+	failures.Waiting
 }
 
 // letterQueue is the state of a partition's attempts to write dead letters.

@@ -120,7 +120,7 @@ func (f *failedJobs) written(u *deliverystate.State, version int64, isStored boo
 // noteLetters counts letters that were written.
 func (f *failedJobs) noteLetters(written []WrittenLetters) {
 	for _, w := range written {
-		f.Waiting.Add(w.Waiting, w.LogStart, w.From, w.To)
+		f.Waiting.Add(w.Waiting, w.LogStart, w.From)
 		f.unstored.Waiting = f.Waiting
 	}
 }

@@ -151,10 +151,14 @@ func (b *letterBatches) sendBatch(list []letter, codec batch.Codec) error {
 	if err != nil {
 		return err
 	}
-	written.To = written.From + ids.Offset(len(list))
+	written.End = written.From + ids.Offset(len(list))
 	for i := range list {
-		if list[i].cause != jobformat.Skipped {
-			written.Waiting++
+		if list[i].cause == jobformat.Skipped {
+			continue
+		}
+		written.Count++
+		if list[i].cause != jobformat.Rejected {
+			written.FailedAtMs = b.source.now().UnixMilli()
 		}
 	}
 	b.result.Batches = append(b.result.Batches, written)

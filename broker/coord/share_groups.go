@@ -136,7 +136,7 @@ func (g shareGroups) warnOfDeleted(k deliverystate.Key, within window.Range, cou
 func (g shareGroups) warnOfDiscarded(k deliverystate.Key, first ids.Offset, why jobformat.Cause) {
 	if t := g.Image().Topics.ByID(k.TopicID); t != nil {
 		g.letters.Logger.Warn("a share group discards records without a dead letter; "+
-			"keep them with 'gregor share create --dead-letter-topic'",
+			"get them back with 'gregor share redrive', and keep such jobs with 'gregor share create --add-defaults'",
 			zap.String("group", k.Group), zap.String("topic", t.Name), zap.Int32("partition", k.Partition),
 			zap.Int64("first_offset", int64(first)), zap.String("cause", why.Message()))
 	}

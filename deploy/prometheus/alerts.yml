@@ -310,6 +310,13 @@ groups:
         annotations:
           summary: "The share group {{ $labels.sharegroup }} cannot write its dead letters."
           runbook: docs/guide/troubleshooting.md#groups-and-queues
+      - alert: GregorDeadLettersUnsent
+        expr: sum by (job, sharegroup) (gregor_sharegroup_dead_letters_unsent) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The share group {{ $labels.sharegroup }} has dead letters that nobody has redriven."
+          runbook: docs/guide/troubleshooting.md#groups-and-queues
       - alert: GregorDeadLettersLost
         expr: |
           sum by (job, sharegroup) (

@@ -457,6 +457,17 @@ tests:
         exp_alerts:
           - exp_labels: {job: bad, sharegroup: senders, severity: warning}
             exp_annotations: {summary: "The share group senders cannot write its dead letters.", runbook: "docs/guide/troubleshooting.md#groups-and-queues"}
+  - name: GregorDeadLettersUnsent
+    interval: 1m
+    input_series:
+      - {series: 'gregor_sharegroup_dead_letters_unsent{job="bad",instance="node1",sharegroup="senders",topic="mails",partition="0"}', values: 400x30}
+      - {series: 'gregor_sharegroup_dead_letters_unsent{job="good",instance="node1",sharegroup="senders",topic="mails",partition="0"}', values: 400x10 stale}
+    alert_rule_test:
+      - alertname: GregorDeadLettersUnsent
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {job: bad, sharegroup: senders, severity: warning}
+            exp_annotations: {summary: "The share group senders has dead letters that nobody has redriven.", runbook: "docs/guide/troubleshooting.md#groups-and-queues"}
   - name: GregorDeadLettersLost
     interval: 1m
     input_series:

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
+	"github.com/gregorbroker/gregor/protocol/failures"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -139,4 +140,27 @@ func FuzzDecodeEpochs(f *testing.F) {
 			t.Errorf("%x is decoded as %v", value, h)
 		}
 	})
+}
+
+// A write that has timed out arrives after a redrive, and would finish its job again.
+func TestWriteFromBeforeARedriveIsFenced(t *testing.T) {
+	s := newLoggedStore(t)
+	s.do(s.Initialize(epochsKey, 1, 0, 0, 0))
+	late := State{StateEpoch: 1, StartOffset: 5, Batches: []Batch{{5, 9, Archived, 5}}}
+	s.do(s.Write(epochsKey, late, 0))
+	redrive := State{StateEpoch: 1, StartOffset: 3, Replaces: true, Checkpoint: Checkpoint{Sequence: 1},
+		Batches: []Batch{{3, 7, Available, 0}, {8, 9, Acknowledged, 1}}, Failures: failures.State{Redrive: 77}}
+	s.do(s.Write(epochsKey, redrive, 0))
+	if err := s.Write(epochsKey, late, 0).Err; err != kerr.FencedStateEpoch {
+		t.Errorf("the late write: %v", err)
+	}
+	if got := s.do(s.Read(epochsKey, 1, 0)); got.StartOffset != 3 || !slices.Equal(got.Batches, redrive.Batches) {
+		t.Errorf("got %+v", got)
+	}
+	late.LeaderEpoch = 1 // Apache Kafka leads, and numbers no write
+	s.do(s.Write(epochsKey, late, 0))
+	s.do(s.Initialize(epochsKey, 2, 0, 1, 0))
+	if got := s.do(s.Read(epochsKey, 1, 0)); got.Failures.Redrive != 77 {
+		t.Errorf("a reset forgets the redrive: %+v", got)
+	}
 }

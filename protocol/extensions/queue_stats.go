@@ -75,8 +75,6 @@ type ShareStats struct {
 	StillMs int64 `json:"stillMs"`
 	// GivenUp counts the records that were given up since this broker leads the partition, by the name of their jobformat.Cause.
 	GivenUp map[string]int64 `json:"givenUp,omitempty"`
-	// DiscardedAtMs is the last time, since 1970, at which an option of the group gave up a record without a dead letter.
-	DiscardedAtMs int64 `json:"discardedAtMs,omitempty"`
 	// Hung has the members whose locks have expired without an answer, with the time since they got their records, in ms.
 	Hung         map[string]int64 `json:"hung,omitempty"`
 	JobTimeoutMs int64            `json:"jobTimeoutMs,omitempty"`

@@ -10,7 +10,7 @@ import (
 
 // Encode returns the value for a tagged field, or nil if the state is zero. All numbers are signed varints:
 //
-//	state:   Redrive | RedrivenIn | LogStart | Waiting.Count | Waiting.End | Dropped | Returned | Deleted | Rewritten |
+//	state:   Redrive | RedrivenIn | LogStart | the three fields of Waiting | Dropped | Returned | Deleted | Rewritten |
 //	         Sent | 0, or 1 and copies
 //	copies:  Offset | TimestampMs | Taken | Jobs | Copied | Sent
 //	letters: their number, and for each: the 16 bytes of Series | Partition | Offsets
@@ -19,7 +19,7 @@ func (s State) Encode() []byte {
 	if s.IsZero() {
 		return nil
 	}
-	out := appendNumbers(nil, s.Redrive, int64(s.RedrivenIn), int64(s.LogStart), s.Waiting.Count, int64(s.Waiting.End))
+	out := appendNumbers(nil, s.Redrive, int64(s.RedrivenIn), int64(s.LogStart), s.Waiting.Count, int64(s.Waiting.End), s.Waiting.FailedAtMs)
 	out = appendLetters(appendSpans(out, s.Dropped, s.Returned, s.Deleted, s.Rewritten), s.Sent)
 	if s.Copies == nil {
 		return appendNumbers(out, 0)
@@ -65,7 +65,7 @@ func Decode(data []byte) (s State, _ error) {
 	}
 	d := decoder{rest: data}
 	s.Redrive, s.RedrivenIn, s.LogStart = d.number(), ids.LeaderEpoch(d.number()), ids.Offset(d.number())
-	s.Waiting = Waiting{d.number(), ids.Offset(d.number())}
+	s.Waiting = Waiting{d.number(), ids.Offset(d.number()), d.number()}
 	s.Dropped, s.Returned, s.Deleted, s.Rewritten, s.Sent = d.spans(), d.spans(), d.spans(), d.spans(), d.letters()
 	if d.number() != 0 {
 		c := &Copies{Offset: ids.Offset(d.number()), TimestampMs: d.number()}

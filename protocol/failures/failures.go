@@ -60,6 +60,8 @@ type Letters struct {
 type Waiting struct {
 	Count int64      `json:"count"`
 	End   ids.Offset `json:"end"` // in the dead-letter topic, after the last of them
+	// FailedAtMs is when the last of them was written that no member has rejected, or 0.
+	FailedAtMs int64 `json:"-"`
 }
 
 // Within returns an upper bound for those of the letters that a partition with these offsets still contains.
@@ -70,9 +72,12 @@ func (w Waiting) Within(start, end ids.Offset) int64 {
 	return max(0, min(w.Count, int64(w.End-start)))
 }
 
-// Add counts letters that were written at the offsets [from, to) of a log that begins at logStart.
-func (w *Waiting) Add(count int64, logStart, from, to ids.Offset) {
-	*w = Waiting{w.Within(logStart, from) + count, to}
+// Add counts letters that were written from an offset on, in a log that begins at logStart.
+func (w *Waiting) Add(added Waiting, logStart, from ids.Offset) {
+	if earlier := w.Within(logStart, from); earlier > 0 {
+		added.Count, added.FailedAtMs = added.Count+earlier, max(added.FailedAtMs, w.FailedAtMs)
+	}
+	*w = added
 }
 
 // Step is one part of a redrive.
@@ -139,7 +144,7 @@ func (s *State) After(c *Change, returned Spans, leader ids.LeaderEpoch) (State,
 	}
 	next.Waiting.Count = max(0, next.Waiting.Count-c.Taken)
 	if c.Left != nil && next.Waiting.End <= c.Left.End {
-		next.Waiting = *c.Left
+		next.Waiting.Count, next.Waiting.End = c.Left.Count, c.Left.End
 	}
 	if !next.fits() {
 		return State{}, ErrScattered

@@ -26,6 +26,10 @@ const (
 	SeriesHeader = LetterHeaders + "series"
 )
 
+// NotesSuffix follows the name of a dead-letter topic in the name of a topic that lists its redriven letters. Such notes
+// are no longer written, but still read.
+const NotesSuffix = ".redriven"
+
 // Series says where and when a letter was written, in terms that a rename, a restore and a wrong clock do not change.
 type Series struct {
 	Topic ids.TopicID // the dead-letter topic to which the broker has written the letter

@@ -28,7 +28,7 @@ func (r *record) giveUp(why jobformat.Cause, s *Settings) state {
 // GivenUp counts the records that were given up for one cause.
 type GivenUp struct {
 	Records int64
-	// Discarded is true if an option of the group has given up records without a dead letter, and without a member's or an
+	// Discarded is true if the group has given up records without a dead letter, and without a member's or an
 	// operator's request. First is the first of them.
 	Discarded bool
 	First     ids.Offset
@@ -54,7 +54,7 @@ func (t *givenUpRecords) add(r *run, end ids.Offset, to state) {
 	g := &t.tally[r.cause]
 	g.Records += int64(end - r.first)
 	requested := r.cause == jobformat.Rejected || r.cause == jobformat.Skipped
-	if to == archived && r.causeStored && !requested && !g.Discarded {
+	if to == archived && !requested && !g.Discarded {
 		g.Discarded, g.First = true, r.first
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/gregorbroker/gregor/tests/rig"
 	"github.com/gregorbroker/gregor/tests/rig/loopback"
+	"github.com/gregorbroker/gregor/protocol/jobformat"
 )
 
 const (
@@ -59,7 +60,9 @@ func deadLetter(cl *kgo.Client) string {
 	r := cl.PollFetches(cl.Context()).Records()[0]
 	out := fmt.Sprintf("%s=%s", r.Key, r.Value)
 	for _, h := range r.Headers {
-		out += fmt.Sprintf(" %s=%s", strings.TrimPrefix(h.Key, "__dlq.errors."), h.Value)
+		if h.Key != jobformat.TopicIDHeader && h.Key != jobformat.SeriesHeader { // ids are random
+			out += fmt.Sprintf(" %s=%s", strings.TrimPrefix(h.Key, "__dlq.errors."), h.Value)
+		}
 	}
 	return out
 }

@@ -220,22 +220,25 @@ var queuePromises = map[string]struct {
 	"redrive": {withLetters, func(q *queueSite) {
 		q.reject("a", 0)
 		q.wantRedriven("", 1, 0)
-		q.answer(kgo.AckAccept, 1)
-		q.reject("b", 3)
+		q.answer(kgo.AckAccept, 0)
+		q.reject("b", 1)
+		q.reject("c", 2)
+		q.wantRedriven("--key b", 1, 0)
 	}, func(q *queueSite) {
-		q.reject("c", 4)
-		q.wantRedriven("", 2, 1)
-		q.wantRedriven("", 0, 3)
-		q.take("y", 5, 6)
+		q.answer(kgo.AckAccept, 1)
+		q.reject("d", 3)
+		q.wantRedriven("", 2, 2)
+		q.wantRedriven("", 0, 4)
+		q.take("y", 2, 3)
 	}},
 	"redrive by an older release": {withLetters, func(q *queueSite) {
 		q.reject("a", 0)
 		q.noteAsOlderRelease()
 		q.reject("b", 1)
+	}, func(q *queueSite) {
 		q.wantRedriven("", 1, 1)
-		q.answer(kgo.AckAccept, 2)
-		q.reject("c", 4)
-	}, func(q *queueSite) { q.wantRedriven("", 1, 2) }},
+		q.take("y", 1)
+	}},
 }
 
 func wantJobAfterAMinute(q *queueSite) {
@@ -258,89 +261,6 @@ func TestCopiedQueueKeepsItsPromises(t *testing.T) {
 			})
 		}
 	}
-}
-
-// The notes are ahead of the job's topic, as they can be after any restore or failover.
-func TestRedriveRepeatsWhatARestoreHasUndone(t *testing.T) {
-	rig.Run(t, func(t *testing.T) {
-		for _, timestamps := range []string{"CreateTime", "LogAppendTime"} {
-			q := startQueueSite(t, withLetters)
-			q.configureTopic("jobs", "message.timestamp.type", timestamps)
-			q.configureTopic("dlq.jobs", "message.timestamp.type", timestamps)
-			q.produce("abc")
-			q.answer(kgo.AckReject, 0, 1, 2)
-			q.wantRedriven("--key a", 1, 0)
-			q.run("backup --execute", 0, ``)
-			q.wantRedriven("", 2, 1)
-			q.run("restore jobs dlq.jobs --replace --execute", 0, ``)
-			q = queueIn(q.commands)
-			q.produce("z") // it takes the offset that b had got
-			q.wantRedriven("", 2, 1)
-			q.wantRedriven("", 0, 3)
-
-			q.run("topic delete jobs", 0, ``)
-			q.run("topic create jobs", 0, ``)
-			q = queueIn(q.commands)
-			q.produce("abc")
-			q.wantRedriven("--topic jobs", 0, 3)
-		}
-	})
-}
-
-func TestRedriveAfterAFailoverWithALaggingTopic(t *testing.T) {
-	rig.Run(t, func(t *testing.T) {
-		q := startQueueSite(t, withLetters)
-		q.reject("a", 0)
-		standby := q.startOther()
-		_, stop := standby.follow("")
-		time.Sleep(15 * time.Second)
-		stop()
-		q.wantRedriven("", 1, 0)
-		_, stop = standby.follow("--exclude jobs")
-		standby.awaitContent("dlq.jobs.redriven", q.commands.content("dlq.jobs.redriven"))
-		stop()
-		standby.mirror("promote --failover --execute", 0, `promoted`)
-		q = queueIn(standby)
-		q.wantRedriven("", 1, 0)
-		q.wantRedriven("", 0, 1)
-	})
-}
-
-func TestRedriveSendsNewLettersAtNotedOffsets(t *testing.T) {
-	rig.Run(t, func(t *testing.T) {
-		q := startQueueSite(t, withLetters)
-		q.run("backup --execute", 0, ``)
-		q.reject("a", 0)
-		q.noteAsOlderRelease()
-		q.reject("b", 1)
-		q.wantRedriven("", 1, 1)
-		_, _, notes := q.commands.read("dlq.jobs.redriven", 0)
-		if len(notes) != 3 || string(notes[1].Key) != "fence workers" {
-			t.Errorf("%d notes, want the stored bitmap, the fence and the receipts", len(notes))
-		}
-		q.answer(kgo.AckAccept, 2)
-		q.run("restore dlq.jobs --replace --execute", 0, ``)
-		q.reject("c", 4)
-		q.reject("d", 5)
-		q.wantRedriven("", 2, 0)
-	})
-}
-
-func TestRestoreOfDeadLettersIncludesTheirNotes(t *testing.T) {
-	rig.Run(t, func(t *testing.T) {
-		q := startQueueSite(t, withLetters)
-		q.produce("ab")
-		q.answer(kgo.AckReject, 0, 1)
-		q.wantRedriven("--key a", 1, 0)
-		q.run("backup dlq.jobs --execute", 0, `dlq.jobs.redriven [^\n]*saved`)
-		q.run("restore dlq.jobs --as dlq.old --execute", 0, `dlq.old.redriven [^\n]*restored`)
-		q.run("restore dlq.jobs --as dlq.old --execute", 0, `exists`)
-		q.wantRedriven("--dead-letter-topic dlq.old --dry-run", 1, 1)
-
-		q.run("topic delete dlq.jobs.redriven", 0, ``)
-		q.wantRedriven("--key b", 1, 0)
-		q.run("restore dlq.jobs --replace --execute", 1, `restored.*redrive may send its letters again`)
-	})
 }
 
 func TestRestoreUntilGivesANewQueueItsSettings(t *testing.T) {

@@ -62,7 +62,7 @@ var needs = map[string]permissions{
 	"share":                toDescribe,
 	"share create":         {topic: "read create alter-configs", group: "read alter-configs"},
 	"share delete":         {group: "delete alter-configs"},
-	"share redrive":        {topic: "read write create describe-configs", group: "read describe-configs", transactionalID: "write"},
+	"share redrive":        {topic: "read write describe-configs", group: "read describe-configs", transactionalID: "write"},
 	"share remove-topic":   {topic: "read", group: "delete"},
 	"share reset":          {topic: "read", group: "read"},
 	"share retry":          {topic: "read", group: "read"},

@@ -90,26 +90,17 @@ func TestQueueIsCreatedWatchedAndRedriven(t *testing.T) {
 		t.Errorf("the hidden dead letters are at %s", got)
 	}
 	hidden.click("Redrive dead letters").lacks("With key").submit("key", "b").is(http.StatusForbidden)
-	hidden.click("Redrive dead letters").submit().has("2 letters of dlq.mails").lacks("secret")
+	hidden.click("Redrive dead letters").submit().has("2 letters will be sent back").lacks("secret")
 
 	redrive := queue.click("Redrive dead letters")
 	redrive.submit("count", "0").is(http.StatusBadRequest).has("whole number from 1")
 	redrive.submit("since", markup).is(http.StatusBadRequest).has("Write a time like")
-	redrive.submit("cause", "skipped").has("has no letter to send")
-	redrive.submit("cause", "rejected").has("2 letters of dlq.mails")
+	redrive.submit("cause", "skipped").has("no letter to send")
+	redrive.submit("cause", "rejected").has("2 letters will be sent back")
 	redrive.submit("key", "w").has("mails 0 1 0 0 0").confirm()
 	redrive.submit().has("mails 0 1 1 0 0").confirm()
-	redrive.submit().has("has no letter to send").lacks("Equivalent command")
-	reader := c.client(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"mails": {0: kgo.NewOffset().At(5)}}), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
-	var sent []string
-	for len(sent) < 2 {
-		fetches := reader.PollFetches(c.ctx)
-		c.must(fetches.Err())
-		fetches.EachRecord(func(r *kgo.Record) { sent = append(sent, string(r.Value)) })
-	}
-	if !slices.Equal(sent, []string{"worse secret", "bad secret"}) {
-		t.Errorf("the redrives have sent %q", sent)
-	}
+	redrive.submit().has("no letter to send").lacks("Equivalent command")
+	b.await(groupPath("/queue", markup), "Backlog 2")
 }
 
 func TestGroupOfWorkersBecomesAQueue(t *testing.T) {
@@ -147,7 +138,7 @@ func TestQueueIsResetAndDeletedByThoseWhoMay(t *testing.T) {
 	c.write(c.cl, "mails", 1, "small", 3)
 	b, page := open(t, c.Cluster, "admin"), groupPath("/queue", markup)
 	b.get("/queues/create").submit("queue", markup, "topics", "mails", "from", "earliest", "dead-letter-topic", "none").confirm()
-	form := b.await(page, "Backlog 4", "has no dead-letter topic").lacks("Redrive").click("Reset")
+	form := b.await(page, "Backlog 4", "has no dead-letter topic").lacks("Redrive dead letters").click("Reset")
 
 	watcher := open(t, c.Cluster, "watcher")
 	watcher.await("/queues", markup+" mails Empty 0 – – – 4 9 d")

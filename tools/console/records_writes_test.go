@@ -73,11 +73,14 @@ func TestOneDeadLetterIsSentBack(t *testing.T) {
 	letter := b.await("/topics/dlq.mails/records/0/1", "second").lacks("Send again", "Delete this key")
 	b.get(letter.url + "/again").is(http.StatusBadRequest).has("dead letter")
 	b.get("/topics/mails/records/0/0/redrive").is(http.StatusBadRequest).has("no dead letter")
-	letter.click("Send back to its queue").has("appended to the topic mails", "share redrive q --letter 0:1").confirm()
-	waitUntil(t, "the job is in its topic again", func() bool {
-		printed, _ := runCommand(t, c.Cluster, consume.Command(), "", "mails")
-		return printed == "first\nsecond\nsecond\n"
-	})
+	b.get("/topics/dlq.mails/records").lacks("redriven")
+	letter.click("Send back to its queue").has("gets the job in mails again", "share redrive q --letter 0:1").confirm()
+	b.await(letter.url, "redriven", "has got this job again").lacks("Send back")
+	b.get("/topics/dlq.mails/records").has("redriven")
+	b.get("/topics/dlq.mails/records/0/0").lacks("redriven")
+	if printed, _ := runCommand(t, c.Cluster, consume.Command(), "", "mails", "--share", "q"); printed != "second\n" {
+		t.Errorf("the queue has got %q", printed)
+	}
 	b.await(letter.link("Send back to its queue"), "sent back already").is(http.StatusBadRequest)
 
 	// A letter in another topic must not stand for the queue's letter at its offset.

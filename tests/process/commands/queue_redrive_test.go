@@ -39,7 +39,7 @@ func TestQueueRedrivesRejectedRecords(t *testing.T) {
 	q := startQueueCluster(t, 1, rig.Topic{Name: "jobs", Partitions: 2}, rig.Topic{Name: "secret"})
 	q.run("share redrive copies", 1, "no such group")
 	q.run("share create copies jobs --retry-delay 0 --dead-letter-topic none", 0, "created")
-	q.run("share redrive copies", 1, "has no dead-letter topic")
+	q.run("share redrive copies", 0, `^copies: 0 dropped jobs sent\n$`)
 	q.run("share create copies jobs --dead-letter-topic dlq.jobs", 0, "changed")
 	q.run("share create bare jobs --dead-letter-topic dlq.jobs --copy-records=false", 0, "created")
 	q.run("share redrive copies", 0, `^copies: 0 letters sent\n$`)
@@ -57,7 +57,7 @@ func TestQueueRedrivesRejectedRecords(t *testing.T) {
 	q.run("share redrive copies -o json", 0, `"complete":true,"sent":2,"sentBefore":2,`)
 	q.run("share redrive copies --dry-run", 0, `jobs +0 +0 +3 .*\n.*\ncopies: 0 letters would be sent`)
 	q.run("share redrive copies --topic jobs", 0, "0 letters sent")
-	got := q.run("consume jobs --share copies -o json", 0, `(?s)"partition":0[^\n]*"b","value":"2"}.*"partition":0[^\n]*"a","value":"1"}.*"partition":0[^\n]*"a","value":"3"}`)
+	got := q.run("consume jobs --share copies -o json", 0, `(?s)"partition":0[^\n]*"a","value":"1"}.*"partition":0[^\n]*"b","value":"2"}.*"partition":0[^\n]*"a","value":"3"}`)
 	if strings.Count(got, "\n") != 4 || !strings.Contains(got, `"key":"c","value":null,"headers":[{"key":"h","value":"v"}]}`) {
 		t.Errorf("the group has got\n%s", got)
 	}
@@ -67,17 +67,50 @@ func TestQueueRedrivesRejectedRecords(t *testing.T) {
 	q.run("share redrive bare --key a", 0, "1 letter sent")
 	q.run("share redrive bare", 1, `(?s)bare: 2 letters sent\n.*1 letter is unsendable \(offset 0 of jobs-0: the letter has no copy, and the record is deleted`)
 	q.run("share redrive bare --skip-unsendable", 0, `jobs +0 +0 +2 +0 +1\n`)
-	q.run("consume jobs --share copies -k :", 0, `^(c:\na:3\nb:2|a:3\nb:2\nc:|a:3\nc:\nb:2)\n$`)
+	q.run("consume jobs --share bare -k :", 0, `^(c:\nb:2\na:3|b:2\na:3\nc:)\n$`)
+	q.run("consume jobs --share copies", 0, `^$`)
 
 	q.run("config set topic jobs max.message.bytes=2000", 0, "")
 	q.Must(q.cl.ProduceSync(q.ctx, letterOf("copies", "jobs", 0, 50, "twice"), &kgo.Record{Topic: "dlq.jobs", Value: []byte("no letter")},
 		letterOf("copies", "secret", 0, 0, "forged"), letterOf("copies", "\x1b[2J", 0, 0, "x"), letterOf("copies", "jobs", 9, 0, "x"),
 		letterOf("copies", "jobs", 0, 51, strings.Repeat("x", 2000)), letterOf("copies", "jobs", 0, 50, "twice")).FirstErr())
-	q.run("share redrive copies", 1, `(?s)\n\\x1b\[2J +0 .*jobs +0 +1 +3 +1 +1\n.*4 letters are unsendable`)
+	q.run("share redrive copies --execute", 1, `(?s)\n\\x1b\[2J +0 .*jobs +0 +1 +3 +1 +1\n.*4 letters are unsendable`)
 	q.deleteRecords("dlq.jobs", 0, 14) // only the second letter of the record remains
 	q.run("share redrive copies", 0, "0 letters sent")
 	if q.end("secret") != 0 {
 		t.Error("a letter was sent to a topic that the group does not read")
+	}
+}
+
+// Three jobs in four fail, so the queue takes them in several steps.
+func TestQueueRedrivesManyJobsOnce(t *testing.T) {
+	const jobs = 40_000
+	q := startQueueCluster(t, 1, rig.Topic{Name: "jobs", Partitions: 2})
+	q.run("share create g jobs --dead-letter-topic dlq.jobs", 0, "created")
+	for i := range jobs {
+		q.cl.Produce(q.ctx, &kgo.Record{Topic: "jobs", Partition: int32(i % 2), Value: []byte(strconv.Itoa(i))}, nil)
+	}
+	q.Must(q.cl.Flush(q.ctx))
+	failed := map[string]bool{}
+	q.answer("g", "jobs", jobs, func(r *kgo.Record) {
+		if r.Offset%4 == 0 {
+			r.Ack(kgo.AckAccept)
+			return
+		}
+		failed[string(r.Value)] = true
+		r.Ack(kgo.AckReject)
+	}).Close()
+	q.await("letters", fmt.Sprint(len(failed)), func() string { return fmt.Sprint(q.end("dlq.jobs")) })
+	q.run("share redrive g", 0, "g: 30000 letters sent")
+	q.run("share redrive g", 0, "g: 0 letters sent")
+	for _, job := range strings.Fields(q.run("consume jobs --share g", 0, "")) {
+		if !failed[job] {
+			t.Fatalf("job %s runs again", job)
+		}
+		delete(failed, job)
+	}
+	if len(failed) > 0 || q.end("jobs") != jobs {
+		t.Errorf("%d jobs are missing, and the topic has %d records", len(failed), q.end("jobs"))
 	}
 }
 
@@ -88,17 +121,19 @@ func TestScaleRedriveOfAMillionLetters(t *testing.T) {
 	redriveWithFaults(t, 1_000_000)
 }
 
-// redriveWithFaults interrupts one run, kills one, and starts two at once.
+// redriveWithFaults appends copies. It interrupts one run, kills one, and starts two at once.
 func redriveWithFaults(t *testing.T, letters int) {
 	q := startQueueCluster(t, 3, rig.Topic{Name: "jobs", Partitions: 2})
 	q.run("share create g jobs --dead-letter-topic dlq.jobs", 0, "created")
 	for i := range letters {
-		q.cl.Produce(q.ctx, letterOf("g", "jobs", i%2, i, strconv.Itoa(i)), nil)
+		q.cl.Produce(q.ctx, &kgo.Record{Topic: "jobs", Partition: int32(i % 2)}, nil)
+		q.cl.Produce(q.ctx, letterOf("g", "jobs", i%2, i/2, strconv.Itoa(i)), nil)
 	}
 	q.Must(q.cl.Flush(q.ctx))
+	q.run("topic empty jobs --execute", 0, "")
 	startSending := func() *rig.Program {
-		before, p := q.end("jobs"), q.start("share redrive g")
-		q.await("the first records", "true", func() string { return fmt.Sprint(q.end("jobs") > before+2 || before > int64(letters)) })
+		before, p := q.end("jobs"), q.start("share redrive g --execute")
+		q.await("the first records", "true", func() string { return fmt.Sprint(q.end("jobs") > before+2 || before > 2*int64(letters)) })
 		return p
 	}
 	for _, signal := range []syscall.Signal{syscall.SIGINT, syscall.SIGKILL} {
@@ -110,15 +145,11 @@ func redriveWithFaults(t *testing.T, letters int) {
 			t.Errorf("the exit code does not say whether the run is complete")
 		}
 	}
-	completed := false
-	for _, p := range []*rig.Program{q.start("share redrive g"), q.start("share redrive g")} {
+	for _, p := range []*rig.Program{q.start("share redrive g --execute"), q.start("share redrive g --execute")} {
 		text := p.AwaitAnyExit()
 		t.Logf("of two at once: %v\n%s", p.ExitCode(), text)
-		completed = completed || p.ExitCode() == 0
 	}
-	if !completed {
-		t.Error("neither of two runs has completed")
-	}
+	q.run("share redrive g --execute", 0, "sent")
 	q.run("share redrive g", 0, "g: 0 letters sent")
 	next := []int{0, 1}
 	for line := range strings.Lines(q.run("consume jobs --committed", 0, "")) {
@@ -150,7 +181,7 @@ func TestQueueRedriveWaitsForTheBroker(t *testing.T) {
 		}
 	}})
 	loading := p.proxy.Inject(faultproxy.Fault{Key: kmsg.ListGroups, Times: 1, Error: kerr.CoordinatorLoadInProgress})
-	p.run("share redrive bare").want(0, "1 letter sent", "")
+	p.run("share redrive bare --key a").want(0, "1 letter sent", "")
 	if !emptied.Load() || loading.Hits() != 1 {
 		t.Error("the command has not met both faults")
 	}

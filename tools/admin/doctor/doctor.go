@@ -94,6 +94,7 @@ const (
 	LocksExpire           State = "locks-expire"
 	WorkerHangs           State = "worker-hangs"
 	JobsExpire            State = "jobs-expire"
+	JobsFailed            State = "jobs-failed"
 	JobsDiscarded         State = "jobs-discarded"
 	StreamsNotReady       State = "streams-not-ready"
 	StreamsNoStandbys     State = "streams-no-standbys"
@@ -128,7 +129,7 @@ var allStates = []State{
 	DiskFull, DiskFailed, DataSetAside, RecordsMissing, RecordsDamaged, NoOffsetsTopic, TransactionStuck,
 	TransactionHanging, ProducerPerRequest, ConnectionPerRequest, CommitPerRecord, RebalanceLoop, MetadataStorm,
 	LoginLoop, GroupStalled, GroupLosesRecords, DeadLettersWait, QueueStandsStill, LocksExpire, WorkerHangs, JobsExpire,
-	JobsDiscarded, StreamsNotReady, StreamsNoStandbys, StoreFailing, CopyBehind, NoStore, StoresDiffer, RemoteGap,
+	JobsFailed, JobsDiscarded, StreamsNotReady, StreamsNoStandbys, StoreFailing, CopyBehind, NoStore, StoresDiffer, RemoteGap,
 	RemoteKept, RestoreUnfinished, MirrorSilent, MirrorStopped, MirrorSplit, MirrorBehind, SwitchUnfinished, NoRegistry,
 	RegistrySilent, RegistryBehind, RegistryCannotWrite, SchemasAtRisk, SchemasSkipped, SchemasLost,
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/extensions"
+	"github.com/gregorbroker/gregor/protocol/failures"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/tools/admin/share"
 	"github.com/gregorbroker/gregor/tools/human"
@@ -30,6 +31,7 @@ type backlog struct {
 	topicID      ids.TopicID
 	lags         map[int32]int64              // by partition
 	outlooks     map[int32]extensions.Outlook // by partition; none from Apache Kafka
+	failures     map[int32]failures.State     // like outlooks
 }
 
 // ageLimit returns the setting that limits the age of the jobs, and its value. The value is "-1" if they are held at any age.
@@ -47,19 +49,26 @@ func (b backlog) ageLimit(retentionMs string) (key, ms string) {
 
 // backlogs asks the coordinator of share groups. Other checks report partitions without an answer.
 func (r *Report) backlogs(ctx context.Context, v *visit, groups []string) (out []backlog) {
-	resp, err := share.OutlookRequest(groups...).RequestWith(ctx, v)
+	req := share.OutlookRequest(groups...)
+	for i := range req.Groups {
+		extensions.FailuresTag.Ask(&req.Groups[i].UnknownTags)
+	}
+	resp, err := req.RequestWith(ctx, v)
 	if !r.answered(retentionCheck, err) {
 		return nil
 	}
 	for _, g := range resp.Groups {
 		for _, t := range g.Topics {
-			b := backlog{g.GroupID, t.Topic, t.TopicID, map[int32]int64{}, map[int32]extensions.Outlook{}}
+			b := backlog{g.GroupID, t.Topic, t.TopicID, map[int32]int64{}, map[int32]extensions.Outlook{}, map[int32]failures.State{}}
 			for _, p := range t.Partitions {
 				if p.ErrorCode == 0 && p.Lag >= 0 {
 					b.lags[p.Partition] = p.Lag
 				}
 				if o, ok := extensions.OutlookTag.Get(&p.UnknownTags); ok {
 					b.outlooks[p.Partition] = o
+				}
+				if f, _ := extensions.FailuresTag.Get(&p.UnknownTags); !f.IsZero() {
+					b.failures[p.Partition] = f
 				}
 			}
 			out = append(out, b)

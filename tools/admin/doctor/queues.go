@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/gregorbroker/gregor/protocol/extensions"
@@ -22,9 +21,6 @@ const maxLetterWait = 5 * time.Second
 // maxStill is the longest time for which a share partition may have begun records without finishing one.
 const maxStill = 15 * time.Minute
 
-// discardedReported is the time for which a job that was given up without a dead letter is reported.
-const discardedReported = time.Hour
-
 // queues has the checks of share groups. A broker knows the groups that it coordinates, and the records of the partitions that
 // it leads, so each broker is asked twice. Nothing is reported about groups and topics that the client may not describe.
 func (e *examination) queues(ctx context.Context) {
@@ -39,7 +35,7 @@ func (e *examination) queues(ctx context.Context) {
 		states, err := group.OfType(ctx, v, "share")
 		r.answered("dead letters", err)
 		own.groups, own.states = slices.Sorted(maps.Keys(states)), states
-		for part := range slices.Chunk(own.groups, admin.TagsPerRequest) {
+		for part := range slices.Chunk(own.groups, admin.TagsPerRequest/2) {
 			own.backlogs = append(own.backlogs, r.backlogs(ctx, v, part)...)
 		}
 		return own
@@ -66,11 +62,11 @@ func (e *examination) queues(ctx context.Context) {
 		checks := queueChecks{e.Report, group, byGroup[group]}
 		checks.deadLetters()
 		checks.standstill()
-		checks.discardedJobs(e.now)
 		checks.hungWorkers()
 	}
 	backlogs = slices.DeleteFunc(backlogs, func(b backlog) bool { return e.mirrored[b.topic] }) // their members work at the source
 	e.queueDefaults(ctx, backlogs)
+	e.failedJobs(ctx, backlogs)
 	for _, b := range backlogs {
 		queueChecks{e.Report, b.group, byGroup[b.group]}.waitingJobs(ctx, e.answering, b, states[b.group] != "Empty", e.now)
 	}
@@ -100,31 +96,6 @@ func (r queueChecks) deadLetters() {
 			cmp.Or(cause, "the dead-letter topic does not respond")),
 			"Make the group's dead-letter topic writable, or name another one; the brokers then write them")
 	}
-}
-
-// discardedJobs reports a share group whose options have recently given up jobs without a dead letter.
-func (r queueChecks) discardedJobs(now time.Time) {
-	var lastMs int64
-	givenUp := map[string]int64{}
-	for _, s := range r.partitions {
-		lastMs = max(lastMs, s.DiscardedAtMs)
-		for cause, n := range s.GivenUp {
-			givenUp[cause] += n
-		}
-	}
-	ago := now.Sub(time.UnixMilli(lastMs))
-	if ago > discardedReported {
-		return
-	}
-	var counts []string
-	for _, cause := range slices.Sorted(maps.Keys(givenUp)) {
-		counts = append(counts, fmt.Sprintf("%d %s", givenUp[cause], cause))
-	}
-	r.add(JobsDiscarded, "share group "+r.group,
-		fmt.Sprintf("it discarded a job without a dead letter %v ago (discarded so far: %s)",
-			max(0, ago).Round(time.Second), strings.Join(counts, ", ")),
-		fmt.Sprintf("Keep such jobs with 'gregor share create %s TOPIC --add-defaults'. "+
-			"The leaders' logs list the offsets", shellWordOr(r.group, "GROUP")))
 }
 
 // standstill reports a share group with stopped jobs, or with a partition that finishes none.

@@ -14,13 +14,14 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"github.com/gregorbroker/gregor/protocol/jobformat"
 )
 
 // Before redrives were a part of a queue's state, the command noted the sent letters in a topic. It only reads these
 // notes, and marks their letters in the state.
 
 // NotesSuffix follows the name of a dead-letter topic in the name of its notes.
-const NotesSuffix = ".redriven"
+const NotesSuffix = jobformat.NotesSuffix
 
 const (
 	// blockOffsets is the number of offsets in one block of sentLetters.

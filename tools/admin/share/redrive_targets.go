@@ -50,19 +50,11 @@ type Targets struct {
 	renames []topic.Renamed      // nil until a letter needs them
 }
 
-// FailuresRequest returns a request for the offsets of at most admin.TagsPerRequest groups, which also asks for
-// extensions.FailuresTag.
-func FailuresRequest(names ...string) *kmsg.DescribeShareGroupOffsetsRequest {
-	req := offsetsRequest(names...)
-	for i := range req.Groups {
-		extensions.FailuresTag.Ask(&req.Groups[i].UnknownTags)
-	}
-	return req
-}
-
 // AskTargets reads the state of a queue, with one request.
 func AskTargets(ctx context.Context, cl *kgo.Client, group string) (*Targets, error) {
-	offsets := sendToCoordinators(ctx, cl, FailuresRequest(group))[group]
+	req := offsetsRequest(group)
+	extensions.FailuresTag.Ask(&req.Groups[0].UnknownTags)
+	offsets := sendToCoordinators(ctx, cl, req)[group]
 	out := &Targets{cl: cl, group: group, byName: map[topicPartition]*target{}, names: map[ids.TopicID]string{}, exists: map[ids.TopicID]bool{}}
 	for _, described := range offsets.Topics {
 		out.names[described.TopicID] = described.Topic

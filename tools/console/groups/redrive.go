@@ -65,9 +65,9 @@ func planRedrive(r *web.Request) (web.Plan, error) {
 		return web.Plan{}, refusal(err)
 	}
 	counted := results[0] // err now says why a letter is unsendable
-	plan := web.Plan{Preview: redrivePreview(counted, err), Button: "Send " + web.Count(counted.Sent, "letter", "letters"), Next: address("/queue", counted.Group)}
+	plan := web.Plan{Preview: redrivePreview(counted, err), Button: "Send " + counted.Amount(), Next: address("/queue", counted.Group)}
 	if counted.Sent > 0 {
-		plan.Commands = []web.Command{c.Switch("skip-unsendable", counted.Unsendable > 0)}
+		plan.Commands = []web.Command{c.Switch("skip-unsendable", counted.Unsendable > 0).Switch("execute", counted.Copies > 0)}
 	}
 	return plan, nil
 }

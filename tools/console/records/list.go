@@ -64,6 +64,12 @@ type result struct {
 func newResult(r *web.Request, s *selection, path string) result {
 	low, high := s.cuts()
 	res := result{selection: s, shown: s.ordered(), problems: web.Explained(r, "consume", s.problems()), low: low.String(), high: high.String()}
+	if s.sent == nil {
+		s.sent = sentLetters{}
+	}
+	for i := range res.shown {
+		res.shown[i].isRedriven = s.sent.has(r, res.shown[i].letter)
+	}
 	older, newer := s.link(r, path, "before", res.low), s.link(r, path, "after", res.high)
 	if res.onward = newer; s.backward {
 		res.onward = older

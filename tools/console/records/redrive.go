@@ -1,22 +1,67 @@
 package records
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
+	"slices"
+	"time"
 
 	"github.com/gregorbroker/gregor/protocol/batch"
+	"github.com/gregorbroker/gregor/protocol/jobformat"
 	queues "github.com/gregorbroker/gregor/tools/admin/share"
 	"github.com/gregorbroker/gregor/tools/console/web"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // queueOf returns the queue of a dead letter, and "" for other records.
 func queueOf(record *batch.Record) (queue string) {
 	for _, h := range record.Headers {
-		if string(h.Key) == queues.LetterGroupHeader {
+		if string(h.Key) == jobformat.GroupHeader {
 			queue = string(h.Value)
 		}
 	}
 	return queue
+}
+
+// letterOf returns a dead letter without its job, and nil for other records.
+func letterOf(record *batch.Record, partition int32) *kgo.Record {
+	if queueOf(record) == "" {
+		return nil
+	}
+	letter := &kgo.Record{Partition: partition, Offset: int64(record.Offset), Timestamp: time.UnixMilli(record.Timestamp)}
+	for _, h := range record.Headers[max(0, len(record.Headers)-shownHeaders):] {
+		if bytes.HasPrefix(h.Key, []byte(jobformat.LetterHeaders)) && len(h.Key)+len(h.Value) <= shownPartBytes {
+			letter.Headers = append(letter.Headers, kgo.RecordHeader{Key: string(h.Key), Value: bytes.Clone(h.Value)})
+		}
+	}
+	return letter
+}
+
+// maxQueuesPerPage limits the requests for a page, because any writer can name queues in headers.
+const maxQueuesPerPage = 20
+
+// sentLetters has the state of each queue whose letters a page shows. The state is nil if it is not known.
+type sentLetters map[string]*queues.Targets
+
+// has reports whether a result of letterOf was redriven.
+func (s sentLetters) has(r *web.Request, letter *kgo.Record) bool {
+	if letter == nil {
+		return false
+	}
+	i := slices.IndexFunc(letter.Headers, func(h kgo.RecordHeader) bool { return h.Key == jobformat.GroupHeader })
+	if i < 0 {
+		return false
+	}
+	queue := string(letter.Headers[i].Value)
+	if _, isAsked := s[queue]; !isAsked && len(s) < maxQueuesPerPage {
+		s[queue] = nil
+		if len(r.PermittedQueues(kmsg.ACLOperationDescribe, []string{queue})) > 0 {
+			s[queue], _ = queues.AskTargets(r.Context(), r.Client, queue) // the records are shown without their marks
+		}
+	}
+	return s[queue] != nil && s[queue].IsSent(r.Context(), letter)
 }
 
 // planRedrive sends one dead letter back. Any writer can forge headers, so the queue's own settings name the topics.
@@ -41,7 +86,7 @@ func (p *pages) planRedrive(r *web.Request) (plan web.Plan, _ error) {
 			return web.Invalid("The headers of this letter name no job.")
 		}
 		preview := redrivePreview(results[0], contentOf(rd.readable.Key, shownPartBytes), contentOf(rd.readable.Value, shownPartBytes))
-		plan = web.Plan{Preview: preview, Commands: []web.Command{command}, Button: "Send back", Next: web.URL("/queue", "name", queue)}
+		plan = web.Plan{Preview: preview, Commands: []web.Command{command.Switch("execute", results[0].Copies > 0)}, Button: "Send back", Next: web.URL("/queue", "name", queue)}
 		return nil
 	})
 	return plan, err

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/gregorbroker/gregor/protocol/batch"
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 const (
@@ -28,13 +29,15 @@ type row struct {
 	fields      []field // one for each column of the view
 	headers     int
 	transaction string
+	letter      *kgo.Record // see letterOf
+	isRedriven  bool
 	// rank is the timestamp, corrected by those of its neighbours. On a page it never reverses the order of the offsets of a partition.
 	rank int64
 }
 
 // set reuses the row's memory.
 func (r *row) set(c *cursor, record *batch.Record, s *selection, rank int64) {
-	r.transaction, r.rank = s.transaction, rank
+	r.transaction, r.rank, r.letter = s.transaction, rank, letterOf(record, c.id)
 	r.cursor, r.offset, r.timestamp, r.headers = c, int64(record.Offset), record.Timestamp, len(record.Headers)
 	r.key.copy(s.readable.Key, rowBytes)
 	r.value.copy(s.readable.Value, s.valueBytes)
@@ -71,6 +74,7 @@ type share struct {
 // partition it takes an unbroken run of matches, so what it has at any moment is a valid page.
 type selection struct {
 	*reader
+	sent       sentLetters
 	backward   bool
 	valueBytes int
 	horizon    int64        // a later timestamp comes from a fast clock
