@@ -643,7 +643,7 @@ func TestQueueFollowsTheNaiveModel(t *testing.T) {
 			m.log = append(m.log, b)
 		}
 		steps := []func(){m.acquire, m.acknowledge, m.finishWrite, m.acknowledge, m.pass, m.acquire, m.finishWrite, m.acknowledge,
-			m.claim, m.endClaim, m.finishWrite, m.archive, m.pass, m.failover, m.configure, m.operate, m.checkpoint, m.pause, m.retryAll}
+			m.claim, m.endClaim, m.finishWrite, m.archive, m.pass, m.failover, m.configure, m.operate, m.checkpoint, m.pause, m.retryAll, m.redrive}
 		for range 300 {
 			steps[m.n(len(steps)-1)]()
 			m.compare()

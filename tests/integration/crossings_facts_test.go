@@ -26,15 +26,20 @@ var storedFacts = []struct {
 	{ofUses, (*factsCluster).observeUses},
 	{ofReplication, (*factsCluster).observeReplication},
 	{ofQueues, (*factsCluster).observeQueue},
+	{ofFinished, (*factsCluster).observeFinished},
+	{ofRedrives, (*factsCluster).observeRedrives},
+	{ofPauses, (*factsCluster).observePause},
 	{ofStarts, (*factsCluster).observeStart},
 	{ofHolds, (*factsCluster).observeHold},
 	{ofLetters, (*factsCluster).observeLetter},
 }
 
-// factsCluster has the queue "workers" with its topics of jobs and letters, and the group "g" with its topic of events.
+// factsCluster has the queue "workers" with its topics of jobs and letters, the queue "steered" with its topics of tasks
+// and failed tasks, and the group "g" with its topic of events.
 type factsCluster struct {
 	*site
 	jobs, letters, events string
+	tasks, failedTasks    string
 	isAged                bool
 }
 
@@ -45,7 +50,8 @@ func startForFacts(t *testing.T, folder string, o rig.Options) *factsCluster {
 	o.Nodes, o.Controllers = 4, 1
 	o.Properties = rig.WithDefaults(o.Properties, "log.retention.check.interval.ms", "1000", "group.initial.rebalance.delay.ms", "0",
 		"offsets.topic.num.partitions", "1", "share.coordinator.state.topic.num.partitions", "1", "transaction.state.log.num.partitions", "1")
-	c := &factsCluster{site: &site{backedUp: startBackedUp(t, folder, o)}, jobs: "jobs", letters: "dlq.queue.workers", events: "events"}
+	c := &factsCluster{site: &site{backedUp: startBackedUp(t, folder, o)}, jobs: "jobs", letters: "dlq.queue.workers", events: "events",
+		tasks: "tasks", failedTasks: "dlq.queue.steered"}
 	c.other = c.site
 	return c
 }
@@ -54,7 +60,7 @@ func startForFacts(t *testing.T, folder string, o rig.Options) *factsCluster {
 // has stopped after a commit, and its topic has got another partition since.
 func startWithFacts(t *testing.T, o rig.Options) *factsCluster {
 	c := startForFacts(t, t.TempDir(), o)
-	c.topic("create jobs events "+weekOfRetention, 0, ``)
+	c.topic("create jobs tasks events "+weekOfRetention, 0, ``)
 	c.run("share create workers jobs", 0, `created`)
 	c.send("writer", c.jobs, 0, "accepted", "rejected")
 	queue := queueIn(c.site)
@@ -63,6 +69,8 @@ func startWithFacts(t *testing.T, o rig.Options) *factsCluster {
 	queue.ack("x", kgo.AckReject, 1)
 	queue.leave("x")
 	c.send("writer", c.jobs, 0, "unfinished")
+
+	c.addSteeredQueue()
 
 	c.send("writer", c.events, 0, "read")
 	member := c.NewClient(kgo.ConsumerGroup("g"), kgo.ConsumeTopics(c.events), kgo.DisableAutoCommit())
@@ -75,6 +83,19 @@ func startWithFacts(t *testing.T, o rig.Options) *factsCluster {
 	c.send("writer", c.events, 1, "first")
 	time.Sleep(2 * time.Second) // the dead letter is written
 	return c
+}
+
+// addSteeredQueue adds a paused queue that has rejected and redriven both of its tasks, and has then accepted the second one.
+func (c *factsCluster) addSteeredQueue() {
+	c.run("share create steered tasks", 0, `created`)
+	c.send("writer", c.tasks, 0, "returned", "finished")
+	queue := queueIn(c.site)
+	queue.group, queue.topic = "steered", queue.idOf(c.tasks)
+	queue.answer(kgo.AckReject, 0, 1)
+	c.run("share redrive steered --letter 0:1", 0, `1 letter sent`)
+	queue.answer(kgo.AckAccept, 1)
+	c.run("share redrive steered", 0, `1 letter sent`)
+	c.run("share pause steered", 0, `paused`)
 }
 
 // send writes with clients that have no old metadata.
@@ -92,6 +113,7 @@ func (c *factsCluster) send(clientID, topic string, partition int32, values ...s
 // fill gives empty topics records like those of startWithFacts.
 func (c *factsCluster) fill() *factsCluster {
 	c.send("successor", c.jobs, 0, "a", "b", "unfinished")
+	c.send("successor", c.tasks, 0, "a", "b")
 	c.send("successor", c.events, 0, "read")
 	c.send("successor", c.events, 1, "first")
 	return c
@@ -126,7 +148,33 @@ func (c *factsCluster) observeReplication() string {
 func (c *factsCluster) observeQueue() string {
 	c.run("config show group workers", 0, `gregor.share.retry.backoff.ms`)
 	time.Sleep(5 * time.Second) // the coordinator notices a new topic
-	p := share.AskOffsets(c.Ctx, c.NewClient(), "workers")["workers"].ByPartition()[ids.TopicPartition{Topic: c.jobs}]
+	return c.describeProgress("workers", c.jobs)
+}
+
+func (c *factsCluster) observeFinished() string { return c.describeProgress("steered", c.tasks) }
+
+func (c *factsCluster) observeRedrives() string {
+	out := c.output("share redrive steered --dry-run -o json")
+	switch {
+	case !strings.Contains(out, `"topic":"`+c.tasks+`"`):
+		return lettersHaveNoQueue
+	case strings.Contains(out, `"sent":0,"sentBefore":2`):
+		return lettersStaySent
+	case strings.Contains(out, "2 jobs are from an earlier topic"):
+		return lettersNeedConsent
+	}
+	return out
+}
+
+func (c *factsCluster) observePause() string {
+	if strings.Contains(c.output("share describe steered"), "paused") {
+		return queueIsPaused
+	}
+	return queueRuns
+}
+
+func (c *factsCluster) describeProgress(queue, topic string) string {
+	p := share.AskOffsets(c.Ctx, c.NewClient(), queue)[queue].ByPartition()[ids.TopicPartition{Topic: topic}]
 	if p == nil {
 		return queueIsAbsent
 	}
@@ -188,10 +236,12 @@ func (c *factsCluster) observeLetter() string {
 	if c.count(c.letters) == 0 {
 		return letterIsAbsent
 	}
-	_, before, _ := c.read(c.jobs, 0)
-	c.run("share redrive workers", 0, `sent`)
-	time.Sleep(time.Second) // the transaction's marker is written
-	if _, after, _ := c.read(c.jobs, 0); after == before {
+	before := c.describeProgress("workers", c.jobs)
+	if _, err := c.try(c.Ctx, "share redrive workers --execute"); err != nil && strings.Contains(err.Error(), "Apache Kafka") {
+		return letterWaits
+	}
+	time.Sleep(time.Second) // the marker of a copy is written
+	if c.describeProgress("workers", c.jobs) == before {
 		return letterIsStuck
 	}
 	return letterRedrives

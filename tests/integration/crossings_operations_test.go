@@ -47,7 +47,9 @@ var factOperations = map[string]struct {
 	"a node of Apache Kafka": {run: (*factsCluster).registerApacheKafka},
 }
 
-func (c *factsCluster) topics() []*string { return []*string{&c.jobs, &c.letters, &c.events} }
+func (c *factsCluster) topics() []*string {
+	return []*string{&c.jobs, &c.letters, &c.tasks, &c.failedTasks, &c.events}
+}
 
 func (c *factsCluster) startOther() *factsCluster {
 	other := startForFacts(c.T.(*testing.T), c.folder, rig.Options{})
@@ -62,6 +64,7 @@ func (c *factsCluster) rename() *factsCluster {
 		*name = "new." + *name
 	}
 	c.run("config set group workers errors.deadletterqueue.topic.name="+c.letters, 0, ``)
+	c.run("config set group steered errors.deadletterqueue.topic.name="+c.failedTasks, 0, ``)
 	return c
 }
 
@@ -85,9 +88,9 @@ func (c *factsCluster) deleteAndUndelete() *factsCluster {
 }
 
 func (c *factsCluster) recreate() *factsCluster {
-	c.topic("delete jobs events --execute", 0, ``)
+	c.topic("delete jobs tasks events --execute", 0, ``)
 	time.Sleep(5 * time.Second)
-	c.topic("create jobs "+weekOfRetention, 0, ``)
+	c.topic("create jobs tasks "+weekOfRetention, 0, ``)
 	c.topic("create events --partitions 2 "+weekOfRetention, 0, ``)
 	c.Client = c.NewClient() // the former one remembers the ids of the topics
 	return c.fill()
@@ -95,7 +98,7 @@ func (c *factsCluster) recreate() *factsCluster {
 
 // moveLeaders replaces the leader of each partition by the broker that has had no replica.
 func (c *factsCluster) moveLeaders() *factsCluster {
-	found, err := c.Admin.Metadata(c.Ctx, c.jobs, c.letters, c.events)
+	found, err := c.Admin.Metadata(c.Ctx, c.jobs, c.letters, c.tasks, c.failedTasks, c.events)
 	c.Must(err)
 	var moves kadm.AlterPartitionAssignmentsReq
 	found.Topics.EachPartition(func(p kadm.PartitionDetail) {

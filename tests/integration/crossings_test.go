@@ -18,6 +18,9 @@ const (
 	ofHolds       = "holds"
 	ofQueues      = "queues and their state"
 	ofLetters     = "dead letters"
+	ofRedrives    = "redriven letters"
+	ofFinished    = "finished jobs after an unfinished one"
+	ofPauses      = "pauses"
 	ofStarts      = "starts of groups"
 	ofReplication = "replication defaults"
 	ofUses        = "last uses"
@@ -34,7 +37,18 @@ const (
 
 	letterRedrives = "the letter outlives retention.ms, and can be redriven"
 	letterIsStuck  = "the letter outlives retention.ms, but its queue does not redrive it"
+	letterWaits    = "the letter outlives retention.ms, and its redrive is rejected until Apache Kafka has left"
 	letterIsAbsent = "there is no letter after retention.ms"
+
+	lettersStaySent    = "no redriven letter would be sent again"
+	lettersNeedConsent = "the redriven letters would be appended as copies, after a warning"
+	lettersHaveNoQueue = "the queue has no such letters"
+
+	jobStaysFinished = "the queue is at offset 0, with a lag of 1"
+	tasksBeginNew    = "the queue is at offset 0, with a lag of 2"
+
+	queueIsPaused = "the queue is paused"
+	queueRuns     = "the queue is not paused"
 
 	groupSkipsNothing = "the stopped group reads the added partition from its first record"
 	groupUsesReset    = "auto.offset.reset decides where the group begins"
@@ -51,6 +65,9 @@ var crossings = map[string]map[string]string{
 		ofHolds:       jobKept,
 		ofQueues:      queueContinues,
 		ofLetters:     letterRedrives,
+		ofRedrives:    lettersStaySent,
+		ofFinished:    jobStaysFinished,
+		ofPauses:      queueIsPaused,
 		ofStarts:      groupSkipsNothing,
 		ofReplication: defaultReplication,
 		ofUses:        writerKnown,
@@ -59,6 +76,9 @@ var crossings = map[string]map[string]string{
 		ofHolds:       jobDeleted,
 		ofQueues:      queueIsAbsent,
 		ofLetters:     letterIsStuck,
+		ofRedrives:    lettersHaveNoQueue,
+		ofFinished:    queueIsAbsent,
+		ofPauses:      queueIsPaused,
 		ofStarts:      groupUsesReset,
 		ofReplication: defaultReplication,
 		ofUses:        writerUnknown,
@@ -67,6 +87,9 @@ var crossings = map[string]map[string]string{
 		ofHolds:       jobKept,
 		ofQueues:      queueContinues,
 		ofLetters:     letterRedrives,
+		ofRedrives:    lettersStaySent,
+		ofFinished:    jobStaysFinished,
+		ofPauses:      queueIsPaused,
 		ofStarts:      groupSkipsNothing,
 		ofReplication: defaultReplication,
 		ofUses:        writerKnown,
@@ -75,6 +98,9 @@ var crossings = map[string]map[string]string{
 		ofHolds:       jobKept,
 		ofQueues:      queueBeginsNew,
 		ofLetters:     letterRedrives,
+		ofRedrives:    lettersNeedConsent,
+		ofFinished:    tasksBeginNew,
+		ofPauses:      queueIsPaused,
 		ofStarts:      groupUsesReset,
 		ofReplication: defaultReplication,
 		ofUses:        writerUnknown,
@@ -83,6 +109,9 @@ var crossings = map[string]map[string]string{
 		ofHolds:       jobKept,
 		ofQueues:      queueContinues,
 		ofLetters:     letterRedrives,
+		ofRedrives:    lettersStaySent,
+		ofFinished:    jobStaysFinished,
+		ofPauses:      queueIsPaused,
 		ofStarts:      groupSkipsNothing,
 		ofReplication: defaultReplication,
 		ofUses:        writerKnown,
@@ -91,6 +120,9 @@ var crossings = map[string]map[string]string{
 		ofHolds:       jobKept,
 		ofQueues:      queueContinues,
 		ofLetters:     letterRedrives,
+		ofRedrives:    lettersStaySent,
+		ofFinished:    jobStaysFinished,
+		ofPauses:      queueIsPaused,
 		ofStarts:      groupSkipsNothing,
 		ofReplication: defaultReplication,
 		ofUses:        writerUnknown,
@@ -99,6 +131,9 @@ var crossings = map[string]map[string]string{
 		ofHolds:       jobKept,
 		ofQueues:      queueContinues,
 		ofLetters:     letterRedrives,
+		ofRedrives:    lettersStaySent,
+		ofFinished:    jobStaysFinished,
+		ofPauses:      queueRuns,
 		ofStarts:      groupSkipsNothing,
 		ofReplication: defaultReplication,
 		ofUses:        writerUnknown,
@@ -107,6 +142,9 @@ var crossings = map[string]map[string]string{
 		ofHolds:       jobKept,
 		ofQueues:      queueBeginsNew,
 		ofLetters:     letterIsAbsent,
+		ofRedrives:    lettersHaveNoQueue,
+		ofFinished:    tasksBeginNew,
+		ofPauses:      queueRuns,
 		ofStarts:      groupUsesReset,
 		ofReplication: defaultReplication,
 		ofUses:        writerUnknown,
@@ -115,6 +153,9 @@ var crossings = map[string]map[string]string{
 		ofHolds:       jobKept,
 		ofQueues:      queueContinues,
 		ofLetters:     letterRedrives,
+		ofRedrives:    lettersStaySent,
+		ofFinished:    jobStaysFinished,
+		ofPauses:      queueIsPaused,
 		ofStarts:      groupSkipsNothing,
 		ofReplication: defaultReplication,
 		ofUses:        writerKnown,
@@ -123,6 +164,9 @@ var crossings = map[string]map[string]string{
 		ofHolds:       jobDeleted,
 		ofQueues:      queueContinues,
 		ofLetters:     letterIsAbsent,
+		ofRedrives:    lettersStaySent,
+		ofFinished:    jobStaysFinished,
+		ofPauses:      queueIsPaused,
 		ofStarts:      groupSkipsNothing,
 		ofReplication: defaultReplication,
 		ofUses:        writerKnown,
@@ -130,7 +174,10 @@ var crossings = map[string]map[string]string{
 	"a node of Apache Kafka": { // it registers, and has no replica
 		ofHolds:       jobKept,
 		ofQueues:      queueContinues,
-		ofLetters:     letterRedrives,
+		ofLetters:     letterWaits,
+		ofRedrives:    lettersStaySent,
+		ofFinished:    jobStaysFinished,
+		ofPauses:      queueIsPaused,
 		ofStarts:      groupSkipsNothing,
 		ofReplication: defaultReplication,
 		ofUses:        writerKnown,

@@ -101,7 +101,7 @@ var (
 	// otherNames look like keys of a server, but are keys of clients, features, loggers and ids.
 	otherNames = strings.Fields(`check.crcs enable.idempotence client.rack partitioner.rack.aware group.protocol group.remote.assignor isolation.level max.poll.interval.ms sasl.mechanism security.protocol
 		transaction.timeout.ms kraft.version metadata.version broker.groups cluster.id max.poll.records fetch.min.bytes share.acquire.mode
-		share.acknowledgement.mode transaction.version dlq.queue.senders.redriven share.version values.yaml image.name external.host metrics.secret confirm.reordering mirror.source max.request.size
+		share.acknowledgement.mode transaction.version share.version values.yaml image.name external.host metrics.secret confirm.reordering mirror.source max.request.size
 		application.id application.server num.standby.replicas session.timeout.ms heartbeat.interval.ms client.tag.zone replication.factor
 		memory.max memory.high state.dir streams.version directory.id partition.metadata transactional.id group.id partition.assignment.strategy
 		schema.registry.url basic.auth.user.info basic.auth.credentials.source bearer.auth.token java.security
@@ -112,7 +112,7 @@ var (
 		metadata.recovery.strategy buffer.memory fetch.max.wait.ms max.in.flight.requests.per.connection max.partition.fetch.bytes
 		auto.commit.interval.ms host.docker.internal key.separator max.block.ms metadata.max.age.ms receive.message.max.bytes server.log
 		listener.name.clients redpanda.remote.write write.caching brokers.replicas ca.crt tls.crt
-		senders.gregor-redrive oauth.fallback.username.claim oauth.fallback.username.prefix`)
+		oauth.fallback.username.claim oauth.fallback.username.prefix`)
 )
 
 func isKey(name string) bool {
