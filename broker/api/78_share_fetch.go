@@ -38,6 +38,7 @@ import (
 //   - A client that has exceeded its quota acquires no records. A member with locked records pauses only
 //     briefly, because its acknowledgements come on the same connection.
 //   - A member gets an error instead of a batch with a dead letter whose job it may not read, and acquires nothing of it.
+//   - A connection whose credential was revoked acquires no records, but may still acknowledge (conn.Conn.WatchJobs).
 //   - The session epoch -1 closes the session and releases the member's records.
 //
 // Versions: 2 acquire mode (KIP-1206) and renewal of locks (KIP-1222).
@@ -175,6 +176,10 @@ func (f *shareFetchCall) openSession() ([]*shareAck, error) {
 	if err != nil {
 		return acks, err
 	}
+	if req.ShareSessionEpoch == sharegroup.InitialEpoch {
+		groups, m := f.h.groups, f.memberOfGroup()
+		f.c.Conn.WatchJobs(func() bool { return groups.HasLocks(m.Group, m.ID) })
+	}
 	f.setParts(session, acks)
 	return acks, nil
 }
@@ -226,6 +231,10 @@ func (f *shareFetchCall) fetch() {
 			return
 		}
 	}
+	if f.c.Conn.IsRevoked() {
+		f.waitWithoutRecords()
+		return
+	}
 	records, bytes := f.req.MaxRecords, f.maxBytes
 	if records > 0 && bytes > 0 && f.h.quotas.ShareFetched(f.c, 0) > 0 {
 		f.finishFetch()
@@ -253,6 +262,16 @@ func (f *shareFetchCall) fetch() {
 	default:
 		f.park()
 	}
+}
+
+// waitWithoutRecords answers after MaxWait, because the member repeats its request at once.
+func (f *shareFetchCall) waitWithoutRecords() {
+	if f.waiter.Load() == nil && !f.last.Load() {
+		f.start(wait.New(1, f.wake), time.Until(f.deadline))
+		return
+	}
+	f.leavesJobs = true
+	f.finishFetch()
 }
 
 // acquireAll acquires records of each partition in turn. It reports whether there are none, and some may come.

@@ -64,6 +64,7 @@ type Conn struct {
 	identity      atomic.Pointer[sasl.Identity]       // of the last login with SASL; nil before
 	certificate   atomic.Pointer[clientCertificate]   // nil if the client has presented none
 	isRevoked     atomic.Bool                         // the connection is being closed, and the reason is recorded
+	hasJobs       atomic.Pointer[func() bool]         // see WatchJobs; nil without a share session
 	sessionEnd    sessionEnd
 	act           activity
 	unread        atomic.Int64               // the bytes that unreadReplies counts for this connection

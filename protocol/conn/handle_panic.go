@@ -39,6 +39,10 @@ func (c *Conn) handle(call *Call) {
 		call.Reply(frame.UnsupportedApiVersions())
 		return
 	}
+	if c.IsRevoked() && !isServedWhenRevoked(call.Header.Key) {
+		call.Close(errClosing)
+		return
+	}
 	if c.login != nil && c.handleLogin(call) {
 		return
 	}

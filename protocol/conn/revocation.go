@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/gregorbroker/gregor/protocol/apikey"
 	"github.com/gregorbroker/gregor/protocol/conn/refusal"
 )
 
@@ -20,6 +21,10 @@ const (
 	// revokedDrainTime is the time in which a revoked connection gets the replies to its last requests. A client whose
 	// password was only stored again thus connects again without a failed request.
 	revokedDrainTime = 2 * time.Second
+	// MaxAcknowledgeTime is the longest time for which a revoked connection stays open for the acknowledgements of its
+	// running jobs. It equals the wait of a broker that stops.
+	MaxAcknowledgeTime = 25 * time.Second
+	acknowledgePoll    = 100 * time.Millisecond
 )
 
 // errRevokedRequester has no grace, because the new token would outlive the revocation by days.
@@ -93,8 +98,45 @@ func (c *Conn) closeRevoked(err error) {
 		return
 	}
 	c.refuse(err)
+	if hasJobs := c.hasJobs.Load(); hasJobs != nil {
+		c.awaitAcknowledgements(*hasJobs, time.Now().Add(MaxAcknowledgeTime))
+		return
+	}
+	c.drainRevoked()
+}
+
+// awaitAcknowledgements waits before its first check too, because a fetch may be acquiring jobs when isRevoked is set.
+func (c *Conn) awaitAcknowledgements(hasJobs func() bool, deadline time.Time) {
+	time.AfterFunc(acknowledgePoll, func() {
+		if hasJobs() && time.Now().Before(deadline) {
+			c.awaitAcknowledgements(hasJobs, deadline)
+			return
+		}
+		c.drainRevoked()
+	})
+}
+
+func (c *Conn) drainRevoked() {
 	c.beginDrain()
 	time.AfterFunc(revokedDrainTime, func() { c.end(errClosing) })
+}
+
+// WatchJobs delays the close after a revocation while hasJobs returns true, for at most MaxAcknowledgeTime. Clients drop
+// the acknowledgements of a closed connection, and a node cannot tell a new salt from a new password.
+func (c *Conn) WatchJobs(hasJobs func() bool) { c.hasJobs.Store(&hasJobs) }
+
+// IsRevoked reports whether the connection is open only for acknowledgements. It must get no more records.
+func (c *Conn) IsRevoked() bool { return c.isRevoked.Load() }
+
+// isServedWhenRevoked reports whether a request carries acknowledgements, or is one that a worker sends to any broker
+// in the background. All other requests close a revoked connection.
+func isServedWhenRevoked(key apikey.Key) bool {
+	switch key {
+	case apikey.ShareFetch, apikey.ShareAcknowledge, apikey.Metadata, apikey.FindCoordinator,
+		apikey.GetTelemetrySubscriptions, apikey.PushTelemetry:
+		return true
+	}
+	return false
 }
 
 // clientCertificate is the chain that a client has presented.

@@ -86,3 +86,34 @@ func TestCredentialThatReturnsAtOnceKeepsItsConnections(t *testing.T) {
 		}
 	})
 }
+
+func TestRevokedConnectionWaitsOnlyForAcknowledgements(t *testing.T) {
+	for name, end := range map[string]func(nc net.Conn, hasJobs *atomic.Bool){
+		"acknowledged":    func(_ net.Conn, hasJobs *atomic.Bool) { hasJobs.Store(false) },
+		"another request": func(nc net.Conn, _ *atomic.Bool) { nc.Write(request(apikey.ListGroups, 0, 7)) },
+		"hung worker":     func(net.Conn, *atomic.Bool) { time.Sleep(MaxAcknowledgeTime / 2) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			var hasJobs atomic.Bool
+			hasJobs.Store(true)
+			worker := func(c *Call) {
+				c.Conn.WatchJobs(hasJobs.Load)
+				whoami(c)
+			}
+			withRevocableLogin(t, worker, func(t *testing.T, s *Server, isRevoked *atomic.Bool, connect func() net.Conn) {
+				nc := connect()
+				askName(t, nc)
+				isRevoked.Store(true)
+				s.ReviewCredentials()
+				time.Sleep(reviewDelay + RevocationGrace + MaxAcknowledgeTime/2)
+				askName(t, nc)
+				end(nc, &hasJobs)
+				nc.SetReadDeadline(time.Now().Add(time.Second))
+				if _, err := nc.Read(make([]byte, 1)); err == nil || IsTimeout(err) {
+					t.Errorf("the connection is open: %v", err)
+				}
+				time.Sleep(MaxAcknowledgeTime) // ends the timers
+			})
+		})
+	}
+}
