@@ -83,11 +83,9 @@ func AddUsers(ctx context.Context, cl *kgo.Client, all []user.StoredCredential, 
 	return missing, nil
 }
 
-// Users returns the credentials of a cluster, with their keys if this client gets them. It does not try what the authorizer
-// would refuse, because each refusal is a line in the audit log.
+// Users returns the credentials of a cluster, with their keys if this client gets them.
 func Users(ctx context.Context, cl *kgo.Client) (map[string][]user.StoredCredential, error) {
-	const needed = 1<<kmsg.ACLOperationAlter | 1<<kmsg.ACLOperationClusterAction
-	if allowed, err := admin.ClusterOperations(ctx, cl); err == nil && allowed&needed == needed {
+	if user.MayReadKeys(ctx, cl) {
 		all, err := user.ReadStored(ctx, cl, true)
 		if !errors.Is(err, user.ErrNoKeys) && !errors.Is(err, kerr.ClusterAuthorizationFailed) {
 			return byUser(all), markUnavailable(ctx, cl, kmsg.DescribeUserSCRAMCredentials, err)

@@ -68,7 +68,7 @@ func (c *PasswordChange) Run(ctx context.Context, cl *kgo.Client, name, password
 	if err != nil || c.DryRun {
 		return u, err
 	}
-	if err := store(ctx, cl, u, password); err != nil || c.Creates {
+	if err := store(ctx, cl, u, password, c.Creates); err != nil || c.Creates {
 		return u, err
 	}
 	return u, deleteSecondPasswords(ctx, cl, u)

@@ -25,6 +25,13 @@ type StoredCredential struct {
 // ErrNoKeys means that a broker does not reveal the keys of credentials.
 var ErrNoKeys = errors.New("the brokers run Apache Kafka, which returns no credentials")
 
+// MayReadKeys lets a caller avoid a request that the authorizer would refuse, because each refusal is a line in the audit log.
+func MayReadKeys(ctx context.Context, cl *kgo.Client) bool {
+	const needed = 1<<kmsg.ACLOperationAlter | 1<<kmsg.ACLOperationClusterAction
+	allowed, err := admin.ClusterOperations(ctx, cl)
+	return err == nil && allowed&needed == needed
+}
+
 // ReadStored returns the credentials of all users. Their keys need ALTER and CLUSTER_ACTION on the cluster.
 func ReadStored(ctx context.Context, to kmsg.Requestor, withKeys bool) (out []StoredCredential, _ error) {
 	req := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest()

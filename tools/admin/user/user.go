@@ -4,7 +4,6 @@ package user
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"slices"
@@ -86,9 +85,9 @@ func Describe(ctx context.Context, cl *kgo.Client, names ...string) (out []User,
 }
 
 // store sets the password for each credential of a user. A request can change only one credential of a user.
-func store(ctx context.Context, cl *kgo.Client, u User, password string) error {
+func store(ctx context.Context, cl *kgo.Client, u User, password string, isNew bool) error {
 	for i, c := range u.Credentials {
-		list := []Password{{User: u.Name, Text: password, Iterations: c.Iterations}}
+		list := []Password{{User: u.Name, Text: password, Iterations: c.Iterations, IsNewUser: isNew}}
 		results, err := SetPasswords(ctx, cl, c.Mechanism, list)
 		if err = cmp.Or(err, admin.ResultOf(results, u.Name)); err != nil && i > 0 {
 			return failed(u.Name, fmt.Errorf("only %s has the new password; run 'gregor user set-password': %s: %w", u.Credentials[0].Mechanism, c.Mechanism, err))
@@ -104,19 +103,20 @@ type Password struct {
 	User, Text string
 	Iterations int32
 	SaltPrefix string // precedes the random part of the salt
+	IsNewUser  bool   // no stored password needs to be compared
 }
 
 // SetPasswords sets the credentials of one mechanism with one request, and returns the results by user.
+// An unchanged password keeps its salt if this client may read the stored keys, so that its connections stay open.
 func SetPasswords(ctx context.Context, cl *kgo.Client, mechanism string, list []Password) (map[string]error, error) {
 	var upserts []kadm.UpsertSCRAM
+	stored := readSalts(ctx, cl, list)
 	for _, p := range list {
-		salt := []byte(p.SaltPrefix + rand.Text())
-		salted, err := sasl.Hashes[mechanism].SaltPassword(p.Text, salt, int(p.Iterations))
+		up, err := stored.upsert(mechanism, p)
 		if err != nil {
 			return nil, err
 		}
-		upserts = append(upserts, kadm.UpsertSCRAM{User: p.User, Mechanism: Mechanisms[mechanism],
-			Iterations: p.Iterations, Salt: salt, SaltedPassword: salted})
+		upserts = append(upserts, up)
 	}
 	return Alter(ctx, cl, nil, upserts)
 }
