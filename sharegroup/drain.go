@@ -22,6 +22,9 @@ import (
 // return of another one, so the interim leader begins no long job during a restart. After a crash or a longer absence it does, and
 // then keeps the partition while these jobs run.
 //
+// The controller elects no preferred replica in a topic that the interim leader keeps for any partition of any group. So these
+// partitions begin their drain together, and none delivers a job until the last one is drained.
+//
 // Controllers of Apache Kafka move the partitions of a stopping broker only after its whole
 // drain.
 
@@ -52,9 +55,25 @@ type Drain struct {
 }
 
 type keptTopics struct {
-	topics []ids.TopicID
-	long   []ids.TopicID // in which an election would repeat long jobs
-	at     int64         // ms
+	topics  []ids.TopicID
+	blocked []ids.TopicID // those of the topics in which a partition cannot begin its drain yet
+	long    []ids.TopicID // in which an election would repeat long jobs
+	at      int64         // ms
+}
+
+// topicDrain is the state of all partitions of a topic that this broker leads, at the last watch of each group.
+type topicDrain struct{ isKept, isBlocked bool }
+
+func (d *Drain) stateOf(topic ids.TopicID, now int64) (state topicDrain) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, k := range d.kept {
+		if now-k.at <= keptTopicsMs && slices.Contains(k.topics, topic) {
+			state.isKept = true
+			state.isBlocked = state.isBlocked || slices.Contains(k.blocked, topic)
+		}
+	}
+	return state
 }
 
 // BrokerStops records that a broker is in a controlled shutdown at a time of Options.Clock.
@@ -94,10 +113,14 @@ func (d *Drain) KeptTopics(isSlow bool, now int64) (list []ids.TopicID) {
 
 // watch advances the partitions of a group that have an interim leader. It reports whether KeptTopics has changed.
 func (d *Drain) watch(group string, partitions []*Partition, s *Settings, now int64) (changed bool) {
-	var topics, long []ids.TopicID
+	var topics, blocked, long []ids.TopicID
 	for _, p := range partitions {
-		if p.watchPreferred(s, now) && !slices.Contains(topics, p.key.TopicID) {
+		own := p.watchPreferred(s, now)
+		if own.isKept && !slices.Contains(topics, p.key.TopicID) {
 			topics = append(topics, p.key.TopicID)
+		}
+		if own.isBlocked && !slices.Contains(blocked, p.key.TopicID) {
+			blocked = append(blocked, p.key.TopicID)
 		}
 		if s.JobMs > 0 && !p.resigned.Load() && !slices.Contains(long, p.key.TopicID) {
 			p.mu.Lock()
@@ -113,7 +136,7 @@ func (d *Drain) watch(group string, partitions []*Partition, s *Settings, now in
 		d.kept = map[string]keptTopics{}
 	}
 	changed = len(topics) != len(d.kept[group].topics)
-	d.kept[group] = keptTopics{topics, long, now}
+	d.kept[group] = keptTopics{topics, blocked, long, now}
 	return changed
 }
 
@@ -141,12 +164,12 @@ func newInterim(p *Partition, s *Settings) (x interim) {
 }
 
 // advance applies the latest state of the preferred replica and of the jobs.
-func (x *interim) advance(mayMove, jobsRun bool, now int64) {
+func (x *interim) advance(topic topicDrain, jobsRun bool, now int64) {
 	switch {
-	case !mayMove:
+	case topic.isBlocked:
 		x.keeps, x.drainsUntil = true, 0
 		return
-	case !x.keeps:
+	case !x.keeps && !topic.isKept:
 		return
 	case x.drainsUntil == 0:
 		x.drainsUntil = now + MaxDrainMs
@@ -155,23 +178,26 @@ func (x *interim) advance(mayMove, jobsRun bool, now int64) {
 	x.withheldUntil = now + electionMs
 }
 
-// watchPreferred reports whether the election of the preferred replica must wait.
-func (p *Partition) watchPreferred(s *Settings, now int64) bool {
+// watchPreferred returns this partition's part of the state of its topic.
+func (p *Partition) watchPreferred(s *Settings, now int64) topicDrain {
 	if p.service.Preferred == nil || !s.HasOptions() || p.resigned.Load() {
-		return false
+		return topicDrain{}
 	}
 	id, inSync := p.service.Preferred(p.key)
 	if id == ids.NoNode {
-		return false
+		return topicDrain{}
 	}
+	topic := p.service.Drain.stateOf(p.key.TopicID, now)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	jobsRun := len(p.awaitedMembers(now-longJobAgeMs)) > 0
 	if s.JobMs > 0 && !inSync && now < p.interim.withheldUntil { // the stop may have ended after the load
 		p.interim.withheldUntil = max(p.interim.withheldUntil, p.service.Drain.expectedUntil(id))
 	}
-	p.interim.advance(inSync && !p.runsOwnLongJobs(), jobsRun, now)
-	return p.interim.keeps
+	isBlocked := !inSync || p.runsOwnLongJobs()
+	topic.isBlocked = topic.isBlocked || isBlocked
+	p.interim.advance(topic, jobsRun, now)
+	return topicDrain{isKept: p.interim.keeps, isBlocked: isBlocked}
 }
 
 // runsOwnLongJobs reports whether an election would repeat more long jobs than it saves. It repeats those that this leader has
