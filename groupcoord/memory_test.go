@@ -172,7 +172,7 @@ func (x tenant) commitAndDeleteTopics() (leave func()) {
 // storeShareStates moves the states of share groups into the store of a real coordinator of such states.
 func (h *testCoordinator) storeShareStates(t *testing.T, store *deliverystate.Store) {
 	for key := range h.states.states {
-		for _, r := range store.Initialize(key, 1, 0, 0, 1).Records {
+		for _, r := range store.Initialize(key, deliverystate.State{StateEpoch: 1, StartOffset: 0}, 0, 1).Records {
 			if err := store.Replay(0, r.Key, r.Value); err != nil {
 				t.Fatal(err)
 			}

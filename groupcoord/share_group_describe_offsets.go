@@ -146,7 +146,8 @@ func (s *Service) readShareState(key deliverystate.Key, p *sharePartition, reads
 		}
 		s.share.States.Read(key, ids.NoEpoch, func(state deliverystate.State, err *kerr.Error) {
 			if err == nil {
-				state.Epochs = summary.Epochs // another broker returns them only with the summary
+				// Another broker returns these fields only with the summary.
+				state.Epochs, state.DeliveryCompleteCount = summary.Epochs, summary.DeliveryCompleteCount
 				p.unfinished, p.whole = state.Backlog(key), &state
 			}
 			if err != nil && readsWhole && err.Code != kerr.InvalidRequest.Code { // that code means that there is no state

@@ -81,7 +81,7 @@ func (s *Service) initializeStates(sh *shard, init *sharemembers.Initialization,
 		}, report)
 	})
 	for i, tp := range init.Partitions {
-		sh.shareStates().Initialize(stateKey(init.Group, tp), init.Epoch, init.Offsets[i], func(err *kerr.Error) { all.set(i, err) })
+		sh.shareStates().Initialize(stateKey(init.Group, tp), init.State(i), func(err *kerr.Error) { all.set(i, err) })
 	}
 }
 

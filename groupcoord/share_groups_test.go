@@ -44,7 +44,8 @@ func (s *stateStore) call(name string, k deliverystate.Key, change func(), done 
 // While ignores its condition, because a stateStore makes no retries.
 func (s *stateStore) While(func() bool) deliverystate.Persister { return s }
 
-func (s *stateStore) Initialize(k deliverystate.Key, epoch int32, start ids.Offset, done func(*kerr.Error)) {
+func (s *stateStore) Initialize(k deliverystate.Key, first deliverystate.State, done func(*kerr.Error)) {
+	epoch, start := first.StateEpoch, first.StartOffset
 	s.call("initialize", k, func() {
 		if s.states == nil {
 			s.states = map[deliverystate.Key]deliverystate.State{}

@@ -122,7 +122,9 @@ type shortenedQueue struct {
 
 func newShortenedQueue(t *testing.T) *shortenedQueue {
 	c := &storedStates{store: deliverystate.NewStore(5)}
-	c.do(func() deliverystate.Decision { return c.store.Initialize(testKey, 0, 0, 0, 0) }, func(deliverystate.State, *kerr.Error) {})
+	c.do(func() deliverystate.Decision {
+		return c.store.Initialize(testKey, deliverystate.State{StateEpoch: 0, StartOffset: 0}, 0, 0)
+	}, func(deliverystate.State, *kerr.Error) {})
 	return &shortenedQueue{t: t, states: c}
 }
 

@@ -29,8 +29,14 @@ func newInitializeShareGroupState(all ShareStates, access *Authorizer) Handle {
 				out := &resp.Topics[i].Partitions[j]
 				out.Default()
 				out.Partition = p.Partition
+				first, err := deliverystate.InitialState(ids.Offset(p.StartOffset), &p.UnknownTags)
+				if err != nil {
+					out.ErrorCode, out.ErrorMessage = codeAndMessage(err)
+					continue
+				}
+				first.StateEpoch = p.StateEpoch
 				g.add()
-				states.Initialize(k, p.StateEpoch, ids.Offset(p.StartOffset), func(err *kerr.Error) {
+				states.Initialize(k, first, func(err *kerr.Error) {
 					out.ErrorCode, out.ErrorMessage = codeAndMessage(err)
 					g.done()
 				})

@@ -8,7 +8,8 @@ import (
 )
 
 // AlterShareGroupOffsets, version 0: changes the offsets from which an empty share group reads. A queue first gets its
-// holds on the named topics, also on those without partitions in the request.
+// holds on the named topics, also on those without partitions in the request. A restore and a mirror also send the finished
+// jobs after each offset (extensions.CopiedStateTag).
 func newAlterShareGroupOffsets(p Parts) Handle {
 	return Typed(func(c *conn.Call, r *kmsg.AlterShareGroupOffsetsRequest) {
 		alter := func() {

@@ -58,7 +58,7 @@ func shareStatesFor(c *conn.Call, all ShareStates, access *Authorizer) deliverys
 // refusedShareStates implements deliverystate.Persister for clients without permission.
 type refusedShareStates struct{}
 
-func (refusedShareStates) Initialize(_ deliverystate.Key, _ int32, _ ids.Offset, done func(*kerr.Error)) {
+func (refusedShareStates) Initialize(_ deliverystate.Key, _ deliverystate.State, done func(*kerr.Error)) {
 	done(kerr.ClusterAuthorizationFailed)
 }
 

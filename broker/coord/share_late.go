@@ -5,7 +5,6 @@ import (
 
 	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/conn"
-	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
@@ -29,9 +28,9 @@ func (g guardedStates) admit(l *lateRequests[deliverystate.Key], k deliverystate
 	return l.admit(g.arrival, k, g.s.Persister.statePartition(k))
 }
 
-func (g guardedStates) Initialize(k deliverystate.Key, epoch int32, start ids.Offset, done func(*kerr.Error)) {
+func (g guardedStates) Initialize(k deliverystate.Key, first deliverystate.State, done func(*kerr.Error)) {
 	if g.admit(g.s.lateResets, k) {
-		g.s.Initialize(k, epoch, start, done)
+		g.s.Initialize(k, first, done)
 	} else {
 		done(kerr.CoordinatorLoadInProgress)
 	}

@@ -81,9 +81,8 @@ func newSharePersister(o ShareOptions, local deliverystate.Persister) *SharePers
 }
 
 // Initialize implements deliverystate.Persister.
-func (p *SharePersister) Initialize(k deliverystate.Key, stateEpoch int32, start ids.Offset, done func(*kerr.Error)) {
-	state := deliverystate.State{StateEpoch: stateEpoch, StartOffset: start}
-	p.enqueue(&shareOperation{kind: initializeShare, key: k, state: state}, withoutState(done))
+func (p *SharePersister) Initialize(k deliverystate.Key, first deliverystate.State, done func(*kerr.Error)) {
+	p.enqueue(&shareOperation{kind: initializeShare, key: k, state: first}, withoutState(done))
 }
 
 // Read implements deliverystate.Persister.

@@ -25,7 +25,7 @@ func (o *shareOperation) sendTo(p deliverystate.Persister, done func(deliverysta
 	noState := func(err *kerr.Error) { done(deliverystate.State{}, err) }
 	switch o.kind {
 	case initializeShare:
-		p.Initialize(o.key, o.state.StateEpoch, o.state.StartOffset, noState)
+		p.Initialize(o.key, o.state, noState)
 	case readShare:
 		p.Load(o.key, o.state.LeaderEpoch, o.state.Epochs, done)
 	case writeShare:
@@ -58,6 +58,7 @@ func encodeInitialize(group string, list []*shareOperation) kmsg.Request {
 	for _, o := range list {
 		p := kmsg.NewInitializeShareGroupStateRequestTopicPartition()
 		p.Partition, p.StateEpoch, p.StartOffset = o.key.Partition, o.state.StateEpoch, int64(o.state.StartOffset)
+		deliverystate.SetInitialState(&p.UnknownTags, o.state)
 		req.Topics = append(req.Topics, kmsg.InitializeShareGroupStateRequestTopic{TopicID: o.key.TopicID, Partitions: []kmsg.InitializeShareGroupStateRequestTopicPartition{p}})
 	}
 	return req

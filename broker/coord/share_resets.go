@@ -4,7 +4,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
-	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
 // While implements deliverystate.GroupPersister.
@@ -18,9 +17,8 @@ type coordinatorPersister struct {
 	isCoordinator func() bool
 }
 
-func (p coordinatorPersister) Initialize(k deliverystate.Key, stateEpoch int32, start ids.Offset, done func(*kerr.Error)) {
-	state := deliverystate.State{StateEpoch: stateEpoch, StartOffset: start}
-	p.enqueue(&shareOperation{kind: initializeShare, key: k, state: state, isCoordinator: p.isCoordinator}, withoutState(done))
+func (p coordinatorPersister) Initialize(k deliverystate.Key, first deliverystate.State, done func(*kerr.Error)) {
+	p.enqueue(&shareOperation{kind: initializeShare, key: k, state: first, isCoordinator: p.isCoordinator}, withoutState(done))
 }
 
 func (p coordinatorPersister) Delete(k deliverystate.Key, done func(*kerr.Error)) {

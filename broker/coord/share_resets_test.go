@@ -83,7 +83,7 @@ func TestResetOfAReplacedGroupCoordinator(t *testing.T) {
 					happen(w)
 					w.leadPartition(shareID, 0, 1)
 					k := deliverystate.Key{Group: "g", TopicID: reset.topic}
-					w.shares.Initialize(k, epoch, advanced, func(*kerr.Error) {})
+					w.shares.Initialize(k, deliverystate.State{StateEpoch: epoch, StartOffset: advanced}, func(*kerr.Error) {})
 					time.Sleep(2 * lastShareRetry)
 					want := ids.Offset(advanced)
 					if event == "stays" {

@@ -37,7 +37,7 @@ func TestShareStateOfThisBroker(t *testing.T) {
 				t.Errorf("result %d: %v", results, err)
 			}
 		}
-		w.shares.Persister.Initialize(k, 1, 0, ok) // the topic __share_group_state does not exist yet
+		w.shares.Persister.Initialize(k, deliverystate.State{StateEpoch: 1, StartOffset: 0}, ok) // the topic __share_group_state does not exist yet
 		synctest.Wait()
 		w.apply(topic(ids.ShareStateTopic, shareID, 1, 1)...)
 		w.shares.Persister.Read(k, 4, func(_ deliverystate.State, err *kerr.Error) { ok(err) })

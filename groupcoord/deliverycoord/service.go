@@ -112,9 +112,9 @@ func (s *Service) TopicsDeleted() {
 }
 
 // Initialize does the same as deliverystate.Persister.Initialize.
-func (s *Service) Initialize(k deliverystate.Key, stateEpoch int32, start ids.Offset, done func(*kerr.Error)) {
+func (s *Service) Initialize(k deliverystate.Key, first deliverystate.State, done func(*kerr.Error)) {
 	s.do(k, func(store *deliverystate.Store, now int64) deliverystate.Decision {
-		return store.Initialize(k, stateEpoch, start, s.o.LeaderEpoch(k), now)
+		return store.Initialize(k, first, s.o.LeaderEpoch(k), now)
 	}, func(_ deliverystate.State, err *kerr.Error) { done(err) })
 }
 

@@ -157,7 +157,7 @@ func (w *simWorld) initialize(k *simKey) {
 	}
 	k.tried++
 	epoch := k.tried
-	w.leader.Initialize(k.key, epoch, ids.NoOffset, func(err *kerr.Error) {
+	w.leader.Initialize(k.key, deliverystate.State{StateEpoch: epoch, StartOffset: ids.NoOffset}, func(err *kerr.Error) {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		if err == nil {

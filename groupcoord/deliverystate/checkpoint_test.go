@@ -25,7 +25,7 @@ func TestCheckpointRefusesLateWrites(t *testing.T) {
 		{Checkpoint: Checkpoint{2, 10, Due{7, 3}, 20}},
 		{Batches: []Batch{{5, 5, Acknowledged, 1}}, Checkpoint: Checkpoint{Sequence: 3}},
 	}
-	do(s.Initialize(k, 0, 0, 0, 0), nil)
+	do(s.Initialize(k, State{StateEpoch: 0, StartOffset: 0}, 0, 0), nil)
 	for i, u := range writes {
 		for range 2 {
 			do(s.Write(k, u, 0), nil)
@@ -37,7 +37,7 @@ func TestCheckpointRefusesLateWrites(t *testing.T) {
 	if got := s.Read(k, 0, 0).State; len(got.Batches) != 1 || got.Batches[0].First != 5 || got.Checkpoint != (Checkpoint{3, 10, Due{7, 3}, 20}) {
 		t.Fatalf("the state is %+v", got)
 	}
-	if do(s.Initialize(k, 1, 0, 0, 0), nil); s.Read(k, 0, 0).State.Checkpoint != (Checkpoint{}) {
+	if do(s.Initialize(k, State{StateEpoch: 1, StartOffset: 0}, 0, 0), nil); s.Read(k, 0, 0).State.Checkpoint != (Checkpoint{}) {
 		t.Fatal("the checkpoint outlasts a reset")
 	}
 }

@@ -70,7 +70,7 @@ func (s *loggedStore) wantStart(log Epochs, want ids.Offset) {
 
 func TestLoadTruncatesAState(t *testing.T) {
 	s := newLoggedStore(t)
-	s.do(s.Initialize(epochsKey, 1, 0, 0, 0))
+	s.do(s.Initialize(epochsKey, State{StateEpoch: 1, StartOffset: 0}, 0, 0))
 	s.wantStart(Epochs{{0, 0}}, 0)
 	written := State{StateEpoch: 1, StartOffset: 10, DeliveryCompleteCount: 75, Checkpoint: Checkpoint{Sequence: 7, End: 60, FullEnd: 90, Mark: Due{5, 6}},
 		Batches: []Batch{{10, 10, Available, 2}, {45, 55, Acknowledged, 1}, {56, 56, Archiving, 5}, {95, 99, Archived, 1}}}
@@ -101,18 +101,18 @@ func TestLoadTruncatesAState(t *testing.T) {
 // The stored leader epoch is that of the last load, which may be long before the reset.
 func TestResetRefersToThePresentLog(t *testing.T) {
 	s := newLoggedStore(t)
-	s.do(s.Initialize(epochsKey, 1, 0, 0, 0))
+	s.do(s.Initialize(epochsKey, State{StateEpoch: 1, StartOffset: 0}, 0, 0))
 	s.wantStart(Epochs{{0, 0}}, 0)
-	s.do(s.Initialize(epochsKey, 2, 100, 3, 0))
+	s.do(s.Initialize(epochsKey, State{StateEpoch: 2, StartOffset: 100}, 3, 0))
 	s.wantStart(Epochs{{0, 0}, {2, 10}}, 100) // a deposed leader
 	s.wantStart(Epochs{{0, 0}, {2, 10}, {3, 20}, {4, 100}}, 100)
-	s.do(s.Initialize(epochsKey, 3, 200, 5, 0))
+	s.do(s.Initialize(epochsKey, State{StateEpoch: 3, StartOffset: 200}, 5, 0))
 	s.wantStart(Epochs{{0, 0}, {2, 10}, {3, 20}, {4, 100}, {6, 150}}, 150)
 }
 
 func TestLeaderThatSendsNoEpochsCausesNoRedelivery(t *testing.T) {
 	s := newLoggedStore(t)
-	s.do(s.Initialize(epochsKey, 1, 0, 0, 0))
+	s.do(s.Initialize(epochsKey, State{StateEpoch: 1, StartOffset: 0}, 0, 0))
 	s.wantStart(Epochs{{0, 0}}, 0)
 	s.do(s.Read(epochsKey, 1, 0))
 	s.do(s.Write(epochsKey, State{StateEpoch: 1, LeaderEpoch: 1, StartOffset: 100}, 0))

@@ -15,10 +15,10 @@ import (
 //
 // After NETWORK_EXCEPTION or REQUEST_TIMED_OUT, it is not known whether the change was made.
 type Persister interface {
-	// Initialize creates the state of a key, or replaces it. If stateEpoch is lower than the stored state
-	// epoch, the error is FENCED_STATE_EPOCH. startOffset is -1 if the group has not read from the
-	// partition yet.
-	Initialize(k Key, stateEpoch int32, startOffset ids.Offset, done func(*kerr.Error))
+	// Initialize creates the state of a key, or replaces it. If the state epoch of s is lower than the stored
+	// one, the error is FENCED_STATE_EPOCH. The start offset is -1 if the group has not read from the
+	// partition yet. The other fields count only with Replaces, in a result of InitialState.
+	Initialize(k Key, s State, done func(*kerr.Error))
 	// Read returns the state of a key to the partition's leader. From then on, writes of earlier leaders
 	// are refused. If the leader epoch is lower than the stored one, the error is FENCED_LEADER_EPOCH. If
 	// the key is not initialized, the error is INVALID_REQUEST. DeliveryCompleteCount is not returned.

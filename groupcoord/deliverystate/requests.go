@@ -36,25 +36,29 @@ var (
 // state from the log accepts writes of former leaders.
 //
 // `current` is the partition's leader epoch in the metadata, or -1. The start offset refers to the log of that epoch.
-func (s *Store) Initialize(k Key, epoch int32, start ids.Offset, current ids.LeaderEpoch, now int64) Decision {
+func (s *Store) Initialize(k Key, first State, current ids.LeaderEpoch, now int64) Decision {
 	if k.Partition < 0 {
 		return negativePartition
 	}
-	x := s.byKey[k]
-	next, leader := stored{key: k, snapshotEpoch: -1}, ids.LeaderEpoch(0)
-	if x != nil {
-		if epoch != -1 && x.state.StateEpoch > epoch {
+	state := State{StateEpoch: first.StateEpoch, StartOffset: first.StartOffset}
+	if first.Replaces {
+		state = first
+	}
+	next := stored{key: k, snapshotEpoch: -1}
+	if x := s.byKey[k]; x != nil {
+		if first.StateEpoch != -1 && x.state.StateEpoch > first.StateEpoch {
 			return Decision{Err: kerr.FencedStateEpoch}
 		}
-		next.snapshotEpoch, leader = x.snapshotEpoch, x.state.LeaderEpoch
+		next.snapshotEpoch, state.LeaderEpoch = x.snapshotEpoch, x.state.LeaderEpoch
+		if !first.Replaces {
+			state.Failures = x.state.Failures // a reset sends no letter again
+			state.Failures.Reset(first.StartOffset)
+		}
 	}
-	state := State{StateEpoch: epoch, LeaderEpoch: leader, StartOffset: start, DeliveryCompleteCount: -1}
-	if x != nil {
-		state.Failures = x.state.Failures // a reset sends no letter again
-		state.Failures.Reset(start)
-	}
-	if start != ids.NoOffset {
-		state.DeliveryCompleteCount, state.Epochs = 0, onlyEpoch(max(current, leader))
+	if first.StartOffset == ids.NoOffset {
+		state.DeliveryCompleteCount = -1
+	} else {
+		state.Epochs = onlyEpoch(max(current, state.LeaderEpoch))
 	}
 	return Decision{Records: []runtime.Record{next.snapshot(state, now, now)}}
 }

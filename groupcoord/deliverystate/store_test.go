@@ -26,9 +26,9 @@ func TestFormerLeaderStaysFenced(t *testing.T) {
 			offset++
 		}
 	}
-	replay(store, store.Initialize(key, 1, 0, 0, 1))
+	replay(store, store.Initialize(key, State{StateEpoch: 1, StartOffset: 0}, 0, 1))
 	replay(store, store.Read(key, 5, 2))
-	again := store.Initialize(key, 1, 0, 0, 3)
+	again := store.Initialize(key, State{StateEpoch: 1, StartOffset: 0}, 0, 3)
 	loaded := NewStore(500)
 	replay(loaded, again)
 	if d := loaded.Write(key, State{StateEpoch: 1, LeaderEpoch: 4, StartOffset: 3}, 4); d.Err != kerr.FencedLeaderEpoch {
@@ -59,8 +59,8 @@ func TestRedundantRecords(t *testing.T) {
 			t.Errorf("redundant before %d, want %d; holds others: %v, want %v", store.RedundantBefore(), before, store.HoldsRedundant(), holds)
 		}
 	}
-	apply(store.Initialize(key(0), 1, 0, 0, 1000))
-	apply(store.Initialize(key(1), 1, 0, 0, 1000))
+	apply(store.Initialize(key(0), State{StateEpoch: 1, StartOffset: 0}, 0, 1000))
+	apply(store.Initialize(key(1), State{StateEpoch: 1, StartOffset: 0}, 0, 1000))
 	want(0, false)
 	for range 3 {
 		apply(store.Write(key(1), State{StateEpoch: 1, StartOffset: 1}, 2000))

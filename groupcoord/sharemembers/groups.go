@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/gregorbroker/gregor/groupcoord/assignor"
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/groupcoord/modern"
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
 	"github.com/gregorbroker/gregor/groupcoord/starts"
@@ -55,6 +56,14 @@ type Initialization struct {
 	// Offsets are the start offsets of the partitions. For ids.NoOffset, share.auto.offset.reset
 	// determines the start offset.
 	Offsets []ids.Offset
+	copied  map[int]deliverystate.State // by index, for the partitions that get more than a start offset
+}
+
+// State returns the argument of deliverystate.Persister.Initialize for Partitions[i].
+func (init *Initialization) State(i int) deliverystate.State {
+	s := init.copied[i]
+	s.StateEpoch, s.StartOffset = init.Epoch, init.Offsets[i]
+	return s
 }
 
 // Groups holds the share groups of one shard.

@@ -3,6 +3,7 @@ package sharemembers
 import (
 	"maps"
 
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/groupcoord/modern"
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
 	"github.com/gregorbroker/gregor/protocol/frame"
@@ -23,7 +24,7 @@ func (gs *Groups) AlterOffsets(req *kmsg.AlterShareGroupOffsetsRequest, ctx mode
 	if len(g.List) > 0 {
 		return nil, Decision{}, modern.Refuse(kerr.NonEmptyGroup, "The group is not empty.")
 	}
-	init := &Initialization{Group: g.ID, Epoch: g.Epoch}
+	init := &Initialization{Group: g.ID, Epoch: g.Epoch, copied: map[int]deliverystate.State{}}
 	out := make([]kmsg.AlterShareGroupOffsetsResponseTopic, 0, len(req.Topics))
 	named := frame.Repeats[ids.TopicIDPartition]{}
 	for _, t := range req.Topics {
@@ -34,12 +35,18 @@ func (gs *Groups) AlterOffsets(req *kmsg.AlterShareGroupOffsetsRequest, ctx mode
 			a := kmsg.NewAlterShareGroupOffsetsResponseTopicPartition()
 			a.Partition = p.Partition
 			tp := ids.TopicIDPartition{Topic: known.ID, Partition: p.Partition}
+			first, bad := deliverystate.InitialState(ids.Offset(p.StartOffset), &p.UnknownTags)
 			switch {
 			case p.Partition < 0 || p.Partition >= known.Partitions:
 				a.ErrorCode, a.ErrorMessage = kerr.UnknownTopicOrPartition.Code, &unknownPartition
 			case named.TooMany(tp):
 				a.ErrorCode, a.ErrorMessage = kerr.InvalidRequest.Code, &kerr.InvalidRequest.Description
+			case bad != nil:
+				a.ErrorCode, a.ErrorMessage = bad.Code, &bad.Description
 			default:
+				if first.Replaces {
+					init.copied[len(init.Partitions)] = first
+				}
 				init.Partitions = append(init.Partitions, tp)
 				init.Offsets = append(init.Offsets, ids.Offset(p.StartOffset))
 			}

@@ -42,6 +42,8 @@ var (
 	SteersQueues = Capability[Registration]{sign{feature: "gregor.queues"}}
 	// GregorPeer means that the broker at the other end of a connection runs gregor, and not Apache Kafka.
 	GregorPeer = Capability[Peer]{sign{tag: MarkerFenceTag.number}}
+	// TakesCopiedStates means that the broker stores CopiedStateTag.
+	TakesCopiedStates = Capability[Peer]{sign{tag: CopiedStateTag.number}}
 	// Renames means that a broker keeps the logs and the transactions of a topic that RenameTag renames.
 	Renames = Capability[Registration]{sign{feature: "gregor.rename"}}
 )
@@ -67,7 +69,7 @@ func Ask(req *kmsg.ApiVersionsRequest, wanted ...Capability[Peer]) {
 // Announce adds this broker's capabilities to a response, as far as the request asks for them. Only the commands of
 // the last release ask with LetterTag: without it they would demand the prefix dlq. for dead-letter topics.
 func Announce(req *kmsg.ApiVersionsRequest, resp *kmsg.ApiVersionsResponse) {
-	for _, flag := range [...]Flag{Flag(GregorPeer.sign.tag), LetterTag} {
+	for _, flag := range [...]Flag{Flag(GregorPeer.sign.tag), Flag(TakesCopiedStates.sign.tag), LetterTag} {
 		if flag.In(&req.UnknownTags) {
 			flag.Set(&resp.UnknownTags)
 		}

@@ -150,6 +150,7 @@ var payloads = []payload{
 		`{"loaded":true,"leader":true,"bytes":1,"segments":2,"records":3,"copiedEnd":4,"copyLagBytes":5,"copyLagSegments":6,`+
 			`"copyLagMs":7,"deleteLagBytes":8,"deleteLagSegments":9,"missingOffsets":10,"error":"e","hiddenSegments":11}`),
 	pin(RestoreTag, 1000050, Identity{ID: id, Epoch: 3}, unhex(idHex+"00000003")),
+	pin(CopiedStateTag, 1000390, CopiedState{End: 3, State: []byte{7}}, unhex("000000000000000307")),
 	pin(UndeleteTag, 1000060, Undeletion{ID: id, LeaderEpoch: 3, Sources: []Source{{Brokers: []ids.NodeID{4}, End: 5}}, Replaces: id},
 		`{"ID":`+idJSON+`,"LeaderEpoch":3,"Sources":[{"from":[4],"end":5}],"Replaces":`+idJSON+`}`),
 	pin(RenameTag, 1000360, Rename{ID: id, LeaderEpoch: 3}, `{"ID":`+idJSON+`,"LeaderEpoch":3}`),

@@ -49,6 +49,27 @@ func (k ScramKeys) Split(size int) (stored, server, salt []byte, ok bool) {
 	return k[:size], k[size : 2*size], k[2*size:], true
 }
 
+// CopiedStateTag of a partition in AlterShareGroupOffsets and InitializeShareGroupState has the progress of a share group
+// after the start offset. Apache Kafka ignores it, and stores only the start offset.
+var CopiedStateTag = Tag[CopiedState]{1_000_390, encodeCopiedState, decodeCopiedState}
+
+// CopiedState is the state of a share partition, for a copy of its log with the same offsets.
+//
+//	int64 End | State
+type CopiedState struct {
+	End   ids.Offset // the state applies only to the records before this offset
+	State []byte     // as DescribeShareGroupOffsets has returned it for the original
+}
+
+func encodeCopiedState(s CopiedState) []byte { return append(encodeInt64(int64(s.End)), s.State...) }
+
+func decodeCopiedState(data []byte) (CopiedState, error) {
+	if len(data) < 8 {
+		return CopiedState{}, errLength
+	}
+	return CopiedState{ids.Offset(binary.BigEndian.Uint64(data)), data[8:]}, nil
+}
+
 // CopyTag of a topic in CreateTopics says that the topic will get copies of older records, which are not new to any group.
 const CopyTag Flag = 1_000_340
 
