@@ -496,6 +496,7 @@ func TestMirrorSwitchWaitsForRecordsThatOnlyTheLeaderHas(t *testing.T) {
 	})
 }
 
+// A queue with members on the destination cannot get the finished jobs.
 func TestMirrorSwitchRefusesToRepeatTheJobsOfAQueue(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
 		old, standby := startSites(t, withTopicT(), rig.Options{})
@@ -503,6 +504,12 @@ func TestMirrorSwitchRefusesToRepeatTheJobsOfAQueue(t *testing.T) {
 		for _, name := range []string{"idle", "busy"} {
 			old.Must(share.SetStarts(old.Ctx, old.Client, name, []share.Start{{Topic: "t"}}))
 		}
+		standby.follow("")
+		standby.awaitContent("t", "0 0:a 1:b 2:c 4")
+		time.Sleep(10 * time.Second)
+		standby.CreateTopic("other", nil, []int32{1})
+		early := standby.NewClient(kgo.ShareGroup("busy"), kgo.ConsumeTopics("other"))
+		time.Sleep(10 * time.Second)
 		worker := old.NewClient(kgo.ShareGroup("busy"), kgo.ConsumeTopics("t"))
 		for answered := 0; answered < 3; old.Must(worker.FlushAcks(old.Ctx)) {
 			old.Must(old.Ctx.Err())
@@ -512,12 +519,10 @@ func TestMirrorSwitchRefusesToRepeatTheJobsOfAQueue(t *testing.T) {
 			})
 		}
 		worker.Close()
-		standby.follow("")
-		standby.awaitContent("t", "0 0:a 1:b 2:c 4")
-		standby.mirror("promote --source other", 1, `t +0 +4 +4 +failed.*would be refused, because the queue`)
+		standby.mirror("promote --source other", 0, `t +0 +4 +4 +possible`)
 		standby.mirror("promote --source other --fence --execute", 1, `queue busy may have finished jobs.*nothing was promoted`)
 		old.write(old.NewClient(), "open")
-		old.Must(share.SetStarts(old.Ctx, old.Client, "busy", []share.Start{{Topic: "t", Start: 4}}))
+		early.Close()
 		standby.mirror("promote --source other --execute", 0, `promoted`)
 	})
 }
@@ -527,7 +532,7 @@ func TestMirrorSwitchNeitherDropsNorRepeatsAroundAWaitingJob(t *testing.T) {
 		old, standby := startSites(t, withTopicT(), rig.Options{})
 		old.Must(share.SetStarts(old.Ctx, old.Client, "q", []share.Start{{Topic: "t"}}))
 		old.ConfigureGroup("q", "gregor.share.deliver.at.enable", "true")
-		later := kgo.RecordHeader{Key: "gregor-deliver-at", Value: fmt.Append(nil, time.Now().Add(time.Hour).UnixMilli())}
+		later := kgo.RecordHeader{Key: "gregor-deliver-at", Value: fmt.Append(nil, time.Now().Add(time.Minute).UnixMilli())}
 		old.Must(old.Client.ProduceSync(old.Ctx, &kgo.Record{Topic: "t", Value: []byte("later"), Headers: []kgo.RecordHeader{later}}).FirstErr())
 		old.write(old.Client, "now")
 		worker := old.NewClient(kgo.ShareGroup("q"), kgo.ConsumeTopics("t"))
@@ -540,7 +545,13 @@ func TestMirrorSwitchNeitherDropsNorRepeatsAroundAWaitingJob(t *testing.T) {
 		worker.Close()
 		standby.follow("")
 		standby.awaitContent("t", "0 0:later 1:now 2")
-		standby.mirror("promote --source other --execute", 1, `queue q may have finished jobs`)
+		standby.mirror("promote --source other --execute", 0, `promoted`)
+		worker = standby.NewClient(kgo.ShareGroup("q"), kgo.ConsumeTopics("t"))
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+		defer cancel()
+		if jobs = worker.PollFetches(ctx).Records(); len(jobs) != 1 || jobs[0].Offset != 0 {
+			t.Errorf("the worker got %v, want only the scheduled job", jobs)
+		}
 	})
 }
 

@@ -3,8 +3,16 @@
 package integration
 
 import (
+	"bytes"
+	"compress/gzip"
 	"context"
+	"errors"
 	"fmt"
+	"io"
+	"math"
+	"os"
+	"path/filepath"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -14,6 +22,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
+	"github.com/gregorbroker/gregor/protocol/extensions"
+	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/tests/rig"
 	"github.com/gregorbroker/gregor/tools/admin"
 	"github.com/gregorbroker/gregor/tools/admin/share"
@@ -217,6 +228,44 @@ var queuePromises = map[string]struct {
 			}
 		}
 	}},
+	"finished jobs after a retry": {"--retry-delay 5m --max-retry-delay 5m", func(q *queueSite) {
+		q.produce("abc")
+		q.take("x", 0, 1, 2)
+		q.ack("x", kgo.AckRelease, 0)
+		q.ack("x", kgo.AckAccept, 1, 2)
+		q.leave("x")
+		q.produce("d")
+	}, func(q *queueSite) {
+		q.poll("y", 3)
+		q.ack("y", kgo.AckAccept, 3)
+		q.wantLag(1)
+		q.share("jobs workers -o json", `"deliveries":1`)
+		q.share("retry workers jobs 0 0")
+		q.poll("y", 0)
+		q.leave("y")
+		q.share("reset workers --to earliest --execute")
+		q.take("y", 0, 1, 2, 3)
+	}},
+	"finished jobs after a scheduled one": {"--scheduled", func(q *queueSite) {
+		q.produceAt("a", msIn(time.Minute))
+		q.produce("bc")
+		q.answer(kgo.AckAccept, 1, 2)
+	}, func(q *queueSite) {
+		q.wantLag(0)
+		wantJobAfterAMinute(q)
+	}},
+	"finished jobs after an unclaimed one": {"--exactly-once --retry-delay 0", func(q *queueSite) {
+		q.produce("abc")
+		q.take("x", 0, 1, 2)
+		q.Must(q.acceptInTransaction(1))
+		q.leave("x")
+	}, func(q *queueSite) {
+		q.take("y", 0, 2)
+		if err := q.acceptInTransaction(1); err != kerr.IllegalGeneration {
+			q.T.Errorf("a second claim got %v, want ILLEGAL_GENERATION", err)
+		}
+		q.Must(q.acceptInTransaction(0))
+	}},
 	"redrive": {withLetters, func(q *queueSite) {
 		q.reject("a", 0)
 		q.wantRedriven("", 1, 0)
@@ -374,12 +423,164 @@ func TestMirrorOfDeadLettersIncludesTheirNotes(t *testing.T) {
 	})
 }
 
+// removeStates turns the only run into one of Apache Kafka, or of an older release.
+func removeStates(t *testing.T, folder string) {
+	paths, err := filepath.Glob(filepath.Join(folder, "gregor-backup", "runs", "*"))
+	rig.Must(t, err)
+	data, err := os.ReadFile(paths[0])
+	rig.Must(t, err)
+	unzipped, err := gzip.NewReader(bytes.NewReader(data))
+	rig.Must(t, err)
+	text, err := io.ReadAll(unzipped)
+	rig.Must(t, err)
+	var out bytes.Buffer
+	zipper := gzip.NewWriter(&out)
+	_, err = zipper.Write(regexp.MustCompile(`,"state":"[^"]*"`).ReplaceAll(text, nil))
+	rig.Must(t, errors.Join(err, zipper.Close(), os.WriteFile(paths[0], out.Bytes(), 0o600)))
+}
+
+// finishSecondJob leaves the start offset at 0.
+func (q *queueSite) finishSecondJob() {
+	q.take("x", 0, 1)
+	q.ack("x", kgo.AckAccept, 1)
+	q.leave("x")
+}
+
+func TestRestoreFinishesNoJobByALaterState(t *testing.T) {
+	for _, line := range []string{"restore jobs --replace --execute --until TIME", "restore jobs --offsets-only --replace --execute --run 1"} {
+		runAs(t, line, func(t *testing.T) {
+			q := startQueueSite(t, "--retry-delay 0")
+			q.produce("ab")
+			q.run("backup --execute", 0, ``)
+			good := later()
+			q.finishSecondJob()
+			q.run("backup --execute", 0, ``)
+			q.run(strings.Replace(line, "TIME", good, 1), 0, `restored`)
+			queueIn(q.commands).take("y", 0, 1)
+		})
+	}
+	runAs(t, "no earlier run has the queue", func(t *testing.T) {
+		q := startQueueSite(t, "--retry-delay 0")
+		q.produce("ab")
+		good := later()
+		q.finishSecondJob()
+		q.run("backup --execute", 0, ``)
+		q.run("restore jobs --replace --execute --until "+good, 0, `Up to 1 later job will run too`)
+		queueIn(q.commands).take("y", 0, 1)
+	})
+}
+
+// So many scheduled jobs need a checkpoint, which only implies the finished jobs between them.
+func TestRestoreKeepsTheFinishedJobsOfACheckpoint(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		const scheduled = 25_000
+		q := startQueueSite(t, "--scheduled")
+		q.allowHours()
+		q.produceAt(strings.Repeat("-", scheduled/2), msIn(5*time.Minute))
+		q.produce("a")
+		q.produceAt(strings.Repeat("-", scheduled/2), msIn(5*time.Minute))
+		q.produce("b")
+		q.answer(kgo.AckAccept, scheduled/2, scheduled+1)
+		var tags kmsg.Tags
+		tags.Set(deliverystate.StateTag.Number(), share.StateOf(&share.AskStates(q.Ctx, q.Client, q.group)[q.group].Topics[0].Partitions[0]))
+		if state, _ := deliverystate.StateTag.Get(&tags); state.Checkpoint.Limit() == 0 {
+			t.Fatalf("the state has no checkpoint: %+v", state)
+		}
+		q = restoreElsewhere("")(q)
+		q.allowHours()
+		q.wantLag(0)
+		q.nothingFor("y", 10*time.Second)
+		q.leave("y")
+		time.Sleep(5 * time.Minute)
+		q.wantLag(scheduled)
+		q.take("z", 0)
+	})
+}
+
+func TestMirrorCopiesAStateWhoseStartOffsetStays(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		q := startQueueSite(t, "--retry-delay 0")
+		q.produce("ab")
+		standby := q.startOther()
+		_, stop := standby.follow("")
+		time.Sleep(15 * time.Second)
+		q.finishSecondJob()
+		time.Sleep(10 * time.Second) // no thorough round is due
+		stop()
+		standby.mirror("promote --failover --execute", 0, `promoted`)
+		q = queueIn(standby)
+		q.poll("y", 0)
+		q.nothingFor("y", 10*time.Second)
+	})
+}
+
+func TestRenamedTopicKeepsItsFinishedJobs(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		q := startQueueSite(t, "--retry-delay 0")
+		q.produce("ab")
+		q.finishSecondJob()
+		q.run("topic rename jobs tasks --execute", 0, ``)
+		q.run("share list -o json", 0, `"lag":1,`)
+	})
+}
+
+// The keys of nine partitions have coordinators on all brokers.
+func TestCopiedStateReachesEachCoordinator(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		const partitions = 9
+		c := startOrder(t, rig.Options{Nodes: 3, Topics: []rig.Topic{{Name: "jobs", Partitions: partitions}}}, "gregor.share.queue", "true")
+		c.Client = c.client(kgo.RecordPartitioner(kgo.ManualPartitioner()))
+		for p := range int32(partitions) {
+			c.produceTo(p, 10, always("job"))
+		}
+		copyState := func(end ids.Offset, s deliverystate.State) error {
+			var tags kmsg.Tags
+			deliverystate.StateTag.Set(&tags, s)
+			copied := extensions.CopiedState{End: end}
+			tags.Each(func(_ uint32, value []byte) { copied.State = value })
+			var starts []share.Start
+			for p := range int32(partitions) {
+				starts = append(starts, share.Start{Topic: "jobs", Partition: p, Copied: copied})
+			}
+			return share.SetStarts(c.Ctx, c.Client, c.group, starts)
+		}
+		finished := func(first, last ids.Offset) deliverystate.Batch {
+			return deliverystate.Batch{First: first, Last: last, DeliveryState: deliverystate.Acknowledged, DeliveryCount: 1}
+		}
+		c.allowHours()
+		if err := copyState(10, deliverystate.State{Batches: []deliverystate.Batch{finished(5, 6), finished(1, 2)}}); !errors.Is(err, kerr.InvalidRequest) {
+			t.Errorf("batches out of order: %v", err)
+		}
+		c.Must(copyState(7, deliverystate.State{Batches: []deliverystate.Batch{finished(1, 9)}}))
+		c.wantLag(4 * partitions)
+
+		// A client may name any end, as it may name any start offset. That harms only its queue, and only until a reset.
+		const far = math.MaxInt64 - 1
+		c.ConfigureGroup(c.group, deliverAtSetting, "true")
+		for _, s := range []deliverystate.State{{Batches: []deliverystate.Batch{finished(2, far-1)}}, {Checkpoint: deliverystate.Checkpoint{End: far}}} {
+			c.Must(copyState(far, s))
+			worker := c.worker()
+			c.pollFor(worker, 10*time.Second)
+			worker.Close()
+			c.share("describe workers")
+		}
+		c.Must(copyState(7, deliverystate.State{Batches: []deliverystate.Batch{finished(1, 9)}}))
+		runs := &jobRuns{c: c}
+		runs.start(c.worker(), noTime)
+		runs.wait(4 * partitions)
+	})
+}
+
 func TestRestoreWarnsOfJobsAfterAnUnfinishedOne(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
 		old := startBackedUp(t, t.TempDir(), withTopicT())
 		old.run("share create q t", 0, "")
 		old.write(old.Client, "a b c")
 		old.run("backup --execute", 0, "")
+		if out, err := old.try(old.Ctx, "restore t --replace"); err != nil || strings.Contains(out, "later jobs") {
+			t.Errorf("want no warning for a backup with states, got %v:\n%s", err, out)
+		}
+		removeStates(t, old.folder)
 		c := startBackedUp(t, old.folder, rig.Options{})
 		for _, line := range []string{"restore", "restore --execute"} {
 			c.run(line, 0, `Up to 2 later jobs will run too`)

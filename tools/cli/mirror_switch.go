@@ -25,7 +25,7 @@ With --source it makes a planned switch. It waits until the source's groups have
 stand still, copies the last records and offsets, and opens the topics. Nothing is lost or duplicated, or the
 exit code is 1. --fence first closes the topics of a source that runs gregor, and opens them again if the
 switch fails; it needs a super user there. The plan also exits with 1 if the switch would be refused, as
-when a queue has finished jobs after an unfinished one. Queues of Apache Kafka should have no lag.
+when it would repeat finished jobs of a queue. Queues of Apache Kafka should have no lag.
 The switch cannot see a consumer that assigns its partitions itself, unless that commits meanwhile.
 If a mirror has copied the source's ACLs, quotas and users, the switch first copies their last changes.
 

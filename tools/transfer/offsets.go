@@ -78,13 +78,13 @@ func readCommitted(ctx context.Context, cl *kgo.Client, names []string, answer G
 }
 
 func readStarts(ctx context.Context, cl *kgo.Client, names []string, answer GroupAnswer) {
-	fetched := share.AskOutlooks(ctx, cl, names...)
+	fetched := share.AskStates(ctx, cl, names...)
 	var offsets []PartitionOffset
 	for _, name := range names {
 		offsets = offsets[:0]
 		for _, t := range fetched[name].Topics {
 			for _, p := range t.Partitions {
-				at := archive.Offset{Group: name, Queue: true, Partition: p.Partition, Offset: p.StartOffset}
+				at := archive.Offset{Group: name, Queue: true, Partition: p.Partition, Offset: p.StartOffset, State: share.StateOf(&p)}
 				// The stored start stays before the jobs that were finished last.
 				if outlook, isKnown := extensions.OutlookTag.Get(&p.UnknownTags); isKnown && p.StartOffset >= 0 {
 					at.Offset = max(at.Offset, int64(outlook.First))
@@ -94,4 +94,19 @@ func readStarts(ctx context.Context, cl *kgo.Client, names []string, answer Grou
 		}
 		answer(name, offsets, fetched[name].Err)
 	}
+}
+
+// TakesStates reports whether all brokers store the finished jobs of a copied queue. It is false after an error.
+func TakesStates(ctx context.Context, cl *kgo.Client) bool {
+	cluster, err := admin.Brokers(ctx, cl)
+	if err != nil {
+		return false
+	}
+	for _, b := range cluster.Brokers {
+		versions, err := admin.Versions(ctx, cl.Broker(int(b.NodeID)), extensions.TakesCopiedStates)
+		if err != nil || !extensions.Supports(extensions.PeerOf(versions), extensions.TakesCopiedStates) {
+			return false
+		}
+	}
+	return true
 }

@@ -136,11 +136,7 @@ func SetStarts(ctx context.Context, cl *kgo.Client, name string, starts []Start)
 
 // setStarts sets start offsets, and creates the group if necessary. If some partitions fail, the others are changed.
 func (g *Group) setStarts(ctx context.Context, starts []Start) error {
-	offsets := map[ids.TopicPartition]int64{}
-	for _, s := range starts {
-		offsets[ids.TopicPartition{Topic: s.Topic, Partition: s.Partition}] = s.Start
-	}
-	results, err := AlterStarts(ctx, g.coordinator, g.name, offsets)
+	results, err := SendStarts(ctx, g.coordinator, CopyRequests(g.name, starts)...)
 	switch {
 	case results == nil:
 		return fmt.Errorf("set the offsets: %w; check that there are share.coordinator.state.topic.replication.factor brokers, and repeat the command", err)

@@ -120,11 +120,10 @@ func AskStats(ctx context.Context, broker kmsg.Requestor, names []string) ([]ext
 // AlterStarts sets start offsets, and creates the group if necessary. It returns the result of each partition, and the
 // error of the whole request. The results are nil if there was no response.
 func AlterStarts(ctx context.Context, to kmsg.Requestor, name string, starts map[ids.TopicPartition]int64) (map[ids.TopicPartition]error, error) {
-	return SendStarts(ctx, to, StartsRequest(name, starts))
+	return SendStarts(ctx, to, startsRequest(name, starts))
 }
 
-// StartsRequest and SendStarts are AlterStarts for a caller that adds fields.
-func StartsRequest(name string, starts map[ids.TopicPartition]int64) *kmsg.AlterShareGroupOffsetsRequest {
+func startsRequest(name string, starts map[ids.TopicPartition]int64) *kmsg.AlterShareGroupOffsetsRequest {
 	req := kmsg.NewPtrAlterShareGroupOffsetsRequest()
 	req.GroupID = name
 	for topic, numbers := range admin.ByTopic(slices.Collect(maps.Keys(starts))) {
@@ -138,19 +137,24 @@ func StartsRequest(name string, starts map[ids.TopicPartition]int64) *kmsg.Alter
 	return req
 }
 
-// SendStarts returns the results of AlterStarts.
-func SendStarts(ctx context.Context, to kmsg.Requestor, req *kmsg.AlterShareGroupOffsetsRequest) (map[ids.TopicPartition]error, error) {
-	resp, err := req.RequestWith(ctx, to)
-	if err != nil {
-		return nil, err
-	}
+// SendStarts returns the results of AlterStarts. It stops at the first request that fails as a whole.
+func SendStarts(ctx context.Context, to kmsg.Requestor, requests ...*kmsg.AlterShareGroupOffsetsRequest) (map[ids.TopicPartition]error, error) {
 	results := map[ids.TopicPartition]error{}
-	for _, t := range resp.Topics {
-		for _, p := range t.Partitions {
-			results[ids.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = admin.NewError(p.ErrorCode, p.ErrorMessage)
+	for _, req := range requests {
+		resp, err := req.RequestWith(ctx, to)
+		if err != nil {
+			return nil, err
+		}
+		for _, t := range resp.Topics {
+			for _, p := range t.Partitions {
+				results[ids.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = admin.NewError(p.ErrorCode, p.ErrorMessage)
+			}
+		}
+		if err := admin.NewError(resp.ErrorCode, resp.ErrorMessage); err != nil {
+			return results, err
 		}
 	}
-	return results, admin.NewError(resp.ErrorCode, resp.ErrorMessage)
+	return results, nil
 }
 
 // DeleteOffsets deletes the progress of a group in topics. Its results are like those of AlterStarts.

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/tools/admin"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -49,6 +50,8 @@ type Start struct {
 	Previous  int64  `json:"previous"` // -1 if the group had none
 	Start     int64  `json:"start"`
 	End       int64  `json:"end"` // of the log
+	// Copied has the finished jobs after Start. Without a State, all later jobs are unfinished.
+	Copied extensions.CopiedState `json:"-"`
 }
 
 // Resetting is one run of gregor share reset.

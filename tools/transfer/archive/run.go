@@ -109,6 +109,8 @@ type Offset struct {
 	Offset    int64  `json:"offset"`
 	Metadata  string `json:"metadata,omitempty"`
 	Epoch     int32  `json:"-"` // the leader epoch that a group has committed
+	// State has the finished jobs of a queue after Offset, as extensions.CopiedState. Apache Kafka and older releases return none.
+	State []byte `json:"state,omitempty"`
 }
 
 // Partition has the offsets in [Start, End). Its chunks are consecutive, and the first one may begin before Start.

@@ -457,7 +457,7 @@ func (s *Selection) setOffsets(earlier, later []Offset, isValid func(partition i
 		}
 		if i >= len(earlier) || !isValid(o.Partition) {
 			s.GroupsStartOver = s.GroupsStartOver || o.Offset > s.Partitions[o.Partition].Start
-			o.Offset, o.Metadata = 0, ""
+			o.Offset, o.Metadata, o.State = 0, "", nil
 		}
 		known[place{o.Group, o.Partition}] = true
 		s.Offsets = append(s.Offsets, o)

@@ -124,7 +124,7 @@ func (t *topicCopy) setOffsets(found *groupOffsets, wasListed bool) {
 	t.Offsets = nil
 	for _, o := range found.byTopic[t.Name] {
 		if !wasListed {
-			o.Offset = 0
+			o.Offset, o.State = 0, nil
 		}
 		if o.Partition >= 0 && int(o.Partition) < len(t.Partitions) {
 			t.Offsets = append(t.Offsets, o)
@@ -151,8 +151,11 @@ func (s *portion) rewindDiverged(ctx context.Context, partition int32) error {
 	first, _ := slices.BinarySearchFunc(t.Offsets, partition, func(o archive.Offset, p int32) int { return cmp.Compare(o.Partition, p) })
 	for i := first; i < len(t.Offsets) && t.Offsets[i].Partition == partition; i++ {
 		o := &t.Offsets[i]
-		if o.Epoch == carriedEpoch && at.History != t.lastHistory(partition) {
-			o.Offset = 0
+		if at.History != t.lastHistory(partition) {
+			o.State = nil // it may describe the dropped records
+			if o.Epoch == carriedEpoch {
+				o.Offset = 0
+			}
 		}
 		if o.Queue || o.Epoch < 0 || o.Epoch >= at.LastEpoch {
 			continue

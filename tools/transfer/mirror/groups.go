@@ -28,6 +28,9 @@ type offset struct {
 	isOwn bool
 	// unfinished is the lag of a queue, or -1.
 	unfinished int64
+	// state has the finished jobs of a queue after `at`, if the brokers return them. It applies to the records before `end`.
+	state string
+	end   int64
 }
 
 type offsets map[ids.TopicPartition]offset
@@ -50,7 +53,9 @@ func (all offsets) split() (parts []offsets) {
 }
 
 // isSamePlace compares only the fields that a commit sets.
-func isSamePlace(a, b offset) bool { return a.at == b.at && a.metadata == b.metadata }
+func isSamePlace(a, b offset) bool {
+	return a.at == b.at && a.metadata == b.metadata && a.state == b.state
+}
 
 // reader is a group or a queue.
 type reader struct {
@@ -111,7 +116,8 @@ func readGroups(ctx context.Context, cl *kgo.Client, readers []reader, chosen Se
 				}
 				if isChosen[o.Topic] && o.Offset.Offset >= 0 {
 					tp := ids.TopicPartition{Topic: o.Topic, Partition: o.Partition}
-					all[tp] = offset{at: o.Offset.Offset, metadata: o.Metadata, isOwn: !isQueue && o.Epoch >= 0, unfinished: o.Lag}
+					all[tp] = offset{at: o.Offset.Offset, metadata: o.Metadata, isOwn: !isQueue && o.Epoch >= 0, unfinished: o.Lag,
+						state: string(o.State)}
 				}
 			}
 			if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
@@ -180,15 +186,18 @@ func commitOffsets(ctx context.Context, cl *kgo.Client, name string, list offset
 }
 
 func commitStarts(ctx context.Context, cl *kgo.Client, name string, list offsets, topics map[string]*siteTopic) error {
-	starts := map[ids.TopicPartition]int64{}
+	var starts []share.Start
 	for tp, o := range list {
-		starts[tp] = o.at
+		copied := extensions.CopiedState{End: ids.Offset(o.end), State: []byte(o.state)}
+		starts = append(starts, share.Start{Topic: tp.Topic, Partition: tp.Partition, Start: o.at, Copied: copied})
 	}
-	req := share.StartsRequest(name, starts)
-	for i := range req.Topics {
-		extensions.MirrorTag.Set(&req.Topics[i].UnknownTags, topics[req.Topics[i].Topic].closedFor)
+	requests := share.CopyRequests(name, starts)
+	for _, req := range requests {
+		for i := range req.Topics {
+			extensions.MirrorTag.Set(&req.Topics[i].UnknownTags, topics[req.Topics[i].Topic].closedFor)
+		}
 	}
-	results, err := share.SendStarts(ctx, cl, req)
+	results, err := share.SendStarts(ctx, cl, requests...)
 	for tp := range list {
 		err = cmp.Or(err, admin.ResultOf(results, tp))
 	}

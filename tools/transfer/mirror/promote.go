@@ -157,6 +157,9 @@ func (p *promotion) plan(ctx context.Context) ([]End, error) {
 	if p.isFromKafka {
 		skipFinishedJobs(r.groups, sources)
 	}
+	if transfer.TakesStates(ctx, p.Destination.Client) {
+		r.groups.removeWithStates() // the last round will copy their finished jobs
+	}
 	reports, err := readReports(ctx, p.Destination.Client)
 	errs := []error{err}
 	if err := p.checkQueues(ctx, r.groups, sources); err != nil {

@@ -9,11 +9,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor/protocol/extensions"
+	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/tools/admin"
 )
 
-// A queue's copy begins at its first unfinished job. Only the source knows which jobs were finished after that, and shows it only
-// by its lag. The lag of Apache Kafka counts markers. That of gregor leaves out markers, and jobs that wait for their time.
+// A queue's copy gets the finished jobs after its start offset, unless one end runs Apache Kafka or an older release. These jobs
+// then show only in the lag. The lag of Apache Kafka counts markers. That of gregor leaves out markers, and jobs that wait for
+// their time.
 
 // isApacheKafka reports whether no broker runs gregor.
 func isApacheKafka(ctx context.Context, cl *kgo.Client) (bool, error) {
@@ -87,6 +89,12 @@ func (m *Mirror) readRoundWithQueues(ctx context.Context, earlier groups) *round
 	return r
 }
 
+func (g groups) removeWithStates() {
+	for _, list := range g {
+		maps.DeleteFunc(list, func(_ ids.TopicPartition, o offset) bool { return o.state != "" })
+	}
+}
+
 // checkQueues refuses a switch that would repeat jobs.
 func (p *promotion) checkQueues(ctx context.Context, source groups, ends map[string][]int64) error {
 	queues := slices.DeleteFunc(source.sorted(), func(g reader) bool { return !g.isQueue })
@@ -100,7 +108,7 @@ func (p *promotion) checkQueues(ctx context.Context, source groups, ends map[str
 				continue
 			}
 			copy, isCopied := copies[g][tp]
-			hasSameJobs := isCopied && o.unfinished >= 0 && o.unfinished == copy.unfinished
+			hasSameJobs := isCopied && (o.unfinished >= 0 && o.unfinished == copy.unfinished || o.state != "" && o.state == copy.state)
 			if max(o.unfinished, 0) < ends[tp.Topic][tp.Partition]-o.at && !hasSameJobs {
 				return stopf("the queue %s may have finished jobs after an unfinished or waiting one in %v, which would run again; "+
 					"let its workers finish the rest, or accept that with --failover", g.name, tp)

@@ -23,6 +23,7 @@ func (m *Mirror) applyEarly(ctx context.Context, pending *round, sent groups) er
 	changes := groups{}
 	for _, g := range readers {
 		for tp, o := range source[g] {
+			o.state = "" // the results of its finished jobs may not be copied yet
 			if pending.groups[g][tp].at > o.at {
 				pending.groups[g][tp] = o
 			}

@@ -128,7 +128,8 @@ func (s *state) chooseOffsets(source, sent, present offsets, isThorough bool) of
 			if o.at == 0 && o.mayBeLogStart() { // the answer while the partition has no leader
 				o.at = s.partition(tp).read().sourceStart
 			}
-			o.at = min(o.at, s.partition(tp).read().copied) // after an offset beyond the end, a consumer might reset to a later end
+			o.end = s.partition(tp).read().copied
+			o.at = min(o.at, o.end) // after an offset beyond the end, a consumer might reset to a later end
 			chosen[tp] = o
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/protocol/logread"
 	"github.com/gregorbroker/gregor/tools/admin"
@@ -35,6 +36,16 @@ func (t *Copied) offsetsByGroup() map[string][]archive.Offset {
 		}
 	}
 	return byGroup
+}
+
+// startOf returns the start of a queue. Its state ends with the saved records, because other jobs may have the later offsets.
+func (t *Copied) startOf(o archive.Offset) share.Start {
+	start := share.Start{Topic: t.Topic, Partition: o.Partition, Start: o.Offset}
+	if o.State != nil {
+		end := max(t.source.Partitions[o.Partition].End, o.Offset)
+		start.Copied = extensions.CopiedState{End: ids.Offset(end), State: o.State}
+	}
+	return start
 }
 
 // groupStep works on the saved offsets of one group in one topic.
@@ -99,11 +110,11 @@ func (r *restorer) commitMissingOffsets(ctx context.Context, t *Copied) error {
 }
 
 // presentOffsets returns the offsets that saved.Group has committed in a topic of the cluster, by partition.
-func (r *restorer) presentOffsets(ctx context.Context, topic string, saved archive.Offset) (map[int32]int64, error) {
+func (r *restorer) presentOffsets(ctx context.Context, topic string, saved archive.Offset) (map[int32]archive.Offset, error) {
 	found, err := transfer.ReadOffsets(ctx, r.cl, saved.Group, saved.Queue)
-	present := map[int32]int64{}
+	present := map[int32]archive.Offset{}
 	for _, o := range found.ByTopic[topic] {
-		present[o.Partition] = o.Offset
+		present[o.Partition] = o
 	}
 	return present, cmp.Or(err, found.Errs[topic])
 }
@@ -114,7 +125,7 @@ func (r *restorer) commit(ctx context.Context, t *Copied, group string, list []a
 		if err := r.restoreQueueSettings(ctx, group); err != nil {
 			return err
 		}
-		r.noteRepeatedJobs(t, group, list)
+		r.noteRepeatedJobs(ctx, t, group, list)
 	}
 	if !r.Execute {
 		return nil
@@ -127,7 +138,7 @@ func (r *restorer) commit(ctx context.Context, t *Copied, group string, list []a
 	var starts []share.Start
 	for _, o := range list {
 		if o.Queue {
-			starts = append(starts, share.Start{Topic: t.Topic, Partition: o.Partition, Start: o.Offset})
+			starts = append(starts, t.startOf(o))
 		} else {
 			epoch := present.LeaderEpoch(ids.TopicPartition{Topic: t.Topic, Partition: o.Partition})
 			commits.Add(kadm.Offset{Topic: t.Topic, Partition: o.Partition, At: o.Offset, LeaderEpoch: epoch, Metadata: o.Metadata})

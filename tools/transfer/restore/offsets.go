@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -122,11 +123,12 @@ func (r *restorer) restoreOffsetsOf(ctx context.Context, t *Copied, saved []arch
 	}
 	var changes []archive.Offset
 	for _, o := range saved {
-		offset, hasOffset := present[o.Partition]
+		own, hasOffset := present[o.Partition]
 		if hasOffset {
-			lines[o.Partition].Present = offset
+			lines[o.Partition].Present = own.Offset
 		}
-		if hasOffset && (!r.Replace || offset == o.Offset) {
+		hasSameJobs := o.State == nil || own.State == nil || bytes.Equal(own.State, o.State)
+		if hasOffset && (!r.Replace || own.Offset == o.Offset && hasSameJobs) {
 			lines[o.Partition].Result = Exists
 		} else {
 			changes = append(changes, o)

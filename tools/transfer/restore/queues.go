@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -21,8 +22,8 @@ import (
 	"github.com/gregorbroker/gregor/tools/transfer/archive"
 )
 
-// A queue consists of its start offsets, its settings, its dead-letter topic, and the topic with the notes of redrive.
-// Without the settings, scheduled jobs would run at once. Without the notes, redrive would send finished letters again.
+// A queue consists of its start offsets and states, its settings, and its dead-letter topic. Without the settings, scheduled
+// jobs would run at once. Older releases kept the notes of redrive in a further topic, which a backup may therefore have.
 
 // restoreQueueSettings gives a queue the saved settings that it lacks, and with Replace also those whose values differ.
 // It removes no setting, because jobs that are newer than the run may rely on it.
@@ -90,7 +91,7 @@ func queuesOf(t *Copied) (queues []string) {
 func (r *restorer) planQueueSettings(ctx context.Context, t *Copied) error {
 	byGroup := t.offsetsByGroup()
 	for _, queue := range queuesOf(t) {
-		r.noteRepeatedJobs(t, queue, byGroup[queue])
+		r.noteRepeatedJobs(ctx, t, queue, byGroup[queue])
 		if err := r.restoreQueueSettings(ctx, queue); err != nil {
 			return r.groupError(queue, err)
 		}
@@ -98,12 +99,16 @@ func (r *restorer) planQueueSettings(ctx context.Context, t *Copied) error {
 	return nil
 }
 
-// noteRepeatedJobs warns if a queue gets start offsets before the end of a topic. A backup has only these starts, which a single
-// scheduled job can hold back for days.
-func (r *restorer) noteRepeatedJobs(t *Copied, queue string, starts []archive.Offset) {
+// noteRepeatedJobs warns if a queue gets start offsets without states before the end of a topic. A single scheduled job can
+// hold them back for days.
+func (r *restorer) noteRepeatedJobs(ctx context.Context, t *Copied, queue string, starts []archive.Offset) {
 	later := 0
+	takesStates := sync.OnceValue(func() bool { return transfer.TakesStates(ctx, r.cl) })
 	for _, o := range starts {
-		later += int(max(t.source.Partitions[o.Partition].End-o.Offset-1, 0))
+		jobs := int(t.source.Partitions[o.Partition].End - o.Offset - 1)
+		if jobs > 0 && (o.State == nil || !takesStates()) {
+			later += jobs
+		}
 	}
 	if later > 0 {
 		r.note("The queue %s begins at its first unfinished job in %s. Up to %s will run too, even if finished or skipped.",
