@@ -24,7 +24,7 @@ type storingCoordinator struct {
 
 func newStoringCoordinator(rng *rand.Rand) *storingCoordinator {
 	c := &storingCoordinator{coordinator: newCoordinator(rng), store: deliverystate.NewStore(20)}
-	c.commit(c.store.Initialize(testKey, 0, 0, 0, 0))
+	c.commit(c.store.Initialize(testKey, deliverystate.State{StateEpoch: 0, StartOffset: 0}, 0, 0))
 	return c
 }
 

@@ -145,7 +145,7 @@ func FuzzDecodeEpochs(f *testing.F) {
 // A write that has timed out arrives after a redrive, and would finish its job again.
 func TestWriteFromBeforeARedriveIsFenced(t *testing.T) {
 	s := newLoggedStore(t)
-	s.do(s.Initialize(epochsKey, 1, 0, 0, 0))
+	s.do(s.Initialize(epochsKey, State{StateEpoch: 1, StartOffset: 0}, 0, 0))
 	late := State{StateEpoch: 1, StartOffset: 5, Batches: []Batch{{5, 9, Archived, 5}}}
 	s.do(s.Write(epochsKey, late, 0))
 	redrive := State{StateEpoch: 1, StartOffset: 3, Replaces: true, Checkpoint: Checkpoint{Sequence: 1},
@@ -159,7 +159,7 @@ func TestWriteFromBeforeARedriveIsFenced(t *testing.T) {
 	}
 	late.LeaderEpoch = 1 // Apache Kafka leads, and numbers no write
 	s.do(s.Write(epochsKey, late, 0))
-	s.do(s.Initialize(epochsKey, 2, 0, 1, 0))
+	s.do(s.Initialize(epochsKey, State{StateEpoch: 2, StartOffset: 0}, 1, 0))
 	if got := s.do(s.Read(epochsKey, 1, 0)); got.Failures.Redrive != 77 {
 		t.Errorf("a reset forgets the redrive: %+v", got)
 	}
