@@ -381,14 +381,15 @@ func TestRedriveTellsANewJobFromADuplicate(t *testing.T) {
 		q := startQueueSite(t, withLetters+" --copy-records=false")
 		q.run("backup --execute", 0, ``)
 		q.reject("a", 0)
-		q.wantRedriven("", 1, 0)
 		q.run("restore jobs --replace --execute", 0, ``)
+		q.Must(q.AdvanceClock(time.Hour))
 		q = queueIn(q.commands)
-		q.reject("b", 0)
+		q.Must(q.Client.ProduceSync(q.Ctx, &kgo.Record{Timestamp: time.Now().Add(time.Hour)}).FirstErr())
+		q.answer(kgo.AckReject, 0)
 		_, _, letters := q.commands.read("dlq.jobs", 0)
 		q.Must(q.Client.ProduceSync(q.Ctx, &kgo.Record{Topic: "dlq.jobs", Headers: letters[1].Headers}).FirstErr()) // a real duplicate
-		q.wantRedriven("", 1, 1)
-		q.wantRedriven("", 0, 2)
+		q.run("share redrive workers -o json", 1, `"sent":1,"sentBefore":0,"duplicates":1,"unsendable":1,.*the record at its offset is newer`)
+		q.wantRedriven("--skip-unsendable", 0, 1)
 	})
 }
 

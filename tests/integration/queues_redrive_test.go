@@ -51,7 +51,9 @@ func TestRedriveSurvivesAnElection(t *testing.T) {
 		q.answer(kgo.AckAccept, 1, 2)
 		q.wantRedriven("", 1, 0)
 		q.wantLag(1)
+		old := q.LeaderOf("jobs", 0)
 		q.killLeader()
+		q.Restart(old)
 		q.wantRedriven("", 0, 1)
 		q.take("y", 0)
 		q.nothingFor("z", 5*time.Second)
@@ -65,7 +67,6 @@ func TestRedriveFollowsRenames(t *testing.T) {
 		q.answer(kgo.AckReject, 0, 1)
 		q.wantRedriven("--key a", 1, 0)
 		q.answer(kgo.AckAccept, 0)
-		time.Sleep(10 * time.Minute) // the clients count as stopped
 		q.run("topic rename jobs renamed --execute", 0, ``)
 		q.run("topic rename dlq.jobs dlq.renamed --execute", 0, ``)
 		q.run("topic create jobs", 0, ``)
@@ -182,7 +183,7 @@ func TestLettersAreReportedUntilTheyAreRedrivenOrDeleted(t *testing.T) {
 			q.answer(kgo.AckRelease, offset)
 			q.answer(kgo.AckRelease, offset)
 		}
-		const gauge = `gregor_sharegroup_dead_letters_unsent{sharegroup="workers",topic="jobs",partition="0"} `
+		const gauge = `gregor_sharegroup_dead_letters_unsent{partition="0",sharegroup="workers",topic="jobs"} `
 		q.produce("a")
 		fail(0)
 		q.produce("b")

@@ -135,12 +135,3 @@ func (c *Creation) letterTopicError(name string, err error) error {
 func topicResource(name string) config.Resource {
 	return config.Resource{Kind: kmsg.ConfigResourceTypeTopic, Name: name}
 }
-
-// maxMessageBytes returns the size of the largest batch of a topic, or Kafka's default if the client may not read it.
-func maxMessageBytes(ctx context.Context, cl *kgo.Client, name string) int {
-	values, _ := config.Get(ctx, cl, topicResource(name), true)
-	if n, err := strconv.Atoi(values[prop.MaxMessageBytes.Name()]); err == nil {
-		return n
-	}
-	return defaultMaxMessageBytes
-}

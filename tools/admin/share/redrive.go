@@ -47,8 +47,9 @@ type redrive struct {
 	readsAborted bool       // the group is read_uncommitted, and the user was not told yet
 	scheduled    bool       // the group reads the header gregor-deliver-at
 
-	notes       *sentLetters // nil if there are none
-	hiddenNotes error        // set if the user may not see whether there are notes
+	notes             *sentLetters // nil if there are none
+	hasLookedForNotes bool
+	hiddenNotes       error // set if the user may not see whether there are notes
 	// appended reads the records of the notes. A reader keeps one fetch per partition, and `logs` reads the failed records.
 	appended *logReader
 
@@ -138,10 +139,8 @@ func (r *redrive) findLetters(ctx context.Context) (err error) {
 		}
 		return nil
 	}
-	if r.ends, err = resolve(ctx, r.cl, admin.Position{}, r.letterTopic); err != nil {
-		return err
-	}
-	return r.loadNotes(ctx)
+	r.ends, err = resolve(ctx, r.cl, admin.Position{}, r.letterTopic)
+	return err
 }
 
 func (r *redrive) run(ctx context.Context) (*Redriven, error) {

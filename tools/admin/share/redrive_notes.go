@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"github.com/gregorbroker/gregor/protocol/jobformat"
 	"github.com/gregorbroker/gregor/protocol/logread"
 	"github.com/gregorbroker/gregor/tools/admin"
 	"github.com/gregorbroker/gregor/tools/human"
@@ -14,7 +15,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-	"github.com/gregorbroker/gregor/protocol/jobformat"
 )
 
 // Before redrives were a part of a queue's state, the command noted the sent letters in a topic. It only reads these

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -41,7 +42,14 @@ func parseReceipt(data []byte) (fingerprint, receipt) {
 
 // isNoted reports whether the notes have a letter, and no restore or failover has undone its redrive.
 func (r *redrive) isNoted(ctx context.Context, l *letter, t *target) (bool, error) {
-	if r.hiddenNotes != nil && l.series.Topic.IsZero() { // the notes are older than the header
+	isOlderThanSeries := l.series.Topic.IsZero()
+	if !r.hasLookedForNotes && (isOlderThanSeries || !extensions.IsQueueLetterTopic(r.letterTopic)) {
+		r.hasLookedForNotes = true
+		if err := r.loadNotes(ctx); err != nil {
+			return false, err
+		}
+	}
+	if r.hiddenNotes != nil && isOlderThanSeries {
 		return false, fmt.Errorf("the letter at %d:%d: %w", l.stored.Partition, l.stored.Offset, r.hiddenNotes)
 	}
 	if r.notes == nil {
