@@ -128,7 +128,7 @@ func (n *Node) sources() []monitor.Source {
 			monitor.LogDirs(of.Replicas.Disks().OnlineDirs), monitor.KernelTLS(n.listeners.server.Counters().KernelTLS.Load), monitor.Registry(b.Schemas().Stats))
 		exists := func(topic string) bool { return of.Replicas.Image().Topics.ByName(topic) != nil }
 		totals := func() usage.Totals { return n.listeners.server.UsageTotals(exists) }
-		list = append(list, monitor.Usage(n.cfg.Values.String(prop.BrokerRack), totals))
+		list = append(list, monitor.Usage(n.cfg.Values.String(prop.BrokerRack), totals), monitor.PausedShareGroups(b.Image))
 		maxGroups := int(n.cfg.Values.Int(prop.GregorMetricsGroupsMax))
 		partitions := func() int { return b.Image().Topics.PartitionCount() }
 		list = append(list, monitor.LimitPartitions(int(n.cfg.Values.Int(prop.GregorMetricsPartitionsMax)), partitions,

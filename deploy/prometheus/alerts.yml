@@ -282,7 +282,9 @@ groups:
           summary: "Records of {{ $labels.topic }} were deleted before the group {{ $labels.consumergroup }} committed them."
           runbook: docs/guide/troubleshooting.md#groups-and-queues
       - alert: GregorQueueBehind
-        expr: max by (job, sharegroup, topic) (gregor_sharegroup_oldest_unacknowledged_seconds) > 900
+        expr: |
+          max by (job, sharegroup, topic) (gregor_sharegroup_oldest_unacknowledged_seconds) > 900
+          unless on (job, sharegroup) gregor_sharegroup_paused == 1
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -290,11 +292,28 @@ groups:
           runbook: docs/guide/troubleshooting.md#groups-and-queues
       # A share group without members has a lag, but no series of locks.
       - alert: GregorQueueHasNoMembers
-        expr: sum by (job, sharegroup, topic) (gregor_sharegroup_lag) > 0 unless on (job, sharegroup, topic) gregor_sharegroup_acquired
+        expr: |
+          sum by (job, sharegroup, topic) (gregor_sharegroup_lag) > 0 unless on (job, sharegroup, topic) gregor_sharegroup_acquired
+          unless on (job, sharegroup) gregor_sharegroup_paused == 1
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: "No member of the share group {{ $labels.sharegroup }} reads the records of {{ $labels.topic }}."
+          runbook: docs/guide/troubleshooting.md#groups-and-queues
+      # By default the first retry fails after 30 s, and the first job is given up after 7.5 minutes.
+      - alert: GregorQueueJobsKeepFailing
+        expr: sum by (job, sharegroup) (gregor_sharegroup_failing_jobs) >= 5 unless on (job, sharegroup) gregor_sharegroup_paused == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Most jobs of the share group {{ $labels.sharegroup }} keep failing. Stop that with gregor share pause."
+          runbook: docs/guide/troubleshooting.md#groups-and-queues
+      - alert: GregorQueueStaysPaused
+        expr: max by (job, sharegroup) (gregor_sharegroup_paused) == 1
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "The share group {{ $labels.sharegroup }} has been paused for an hour."
           runbook: docs/guide/troubleshooting.md#groups-and-queues
       - alert: GregorQueueHoldsRecordsBack
         expr: sum by (job, sharegroup, topic, reason) (gregor_sharegroup_held_bytes) > 1024 * 1024 * 1024

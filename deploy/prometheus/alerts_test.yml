@@ -416,6 +416,9 @@ tests:
     input_series:
       - {series: 'gregor_sharegroup_oldest_unacknowledged_seconds{job="bad",instance="node1",sharegroup="senders",topic="mails",partition="0"}', values: 1000+60x30}
       - {series: 'gregor_sharegroup_oldest_unacknowledged_seconds{job="good",instance="node1",sharegroup="senders",topic="mails",partition="0"}', values: 800x30}
+      - {series: 'gregor_sharegroup_oldest_unacknowledged_seconds{job="good",instance="node1",sharegroup="paused",topic="mails",partition="0"}', values: 1000+60x30}
+      - {series: 'gregor_sharegroup_paused{job="good",instance="node2",sharegroup="paused"}', values: 1x30}
+      - {series: 'gregor_sharegroup_paused{job="bad",instance="node2",sharegroup="senders"}', values: 0x30}
     alert_rule_test:
       - alertname: GregorQueueBehind
         eval_time: 20m
@@ -429,12 +432,40 @@ tests:
       - {series: 'gregor_sharegroup_lag{job="good",instance="node1",sharegroup="senders",topic="mails",partition="0"}', values: 50x30}
       - {series: 'gregor_sharegroup_acquired{job="bad",instance="node1",sharegroup="senders",topic="mails",partition="0"}', values: 5x2 stale}
       - {series: 'gregor_sharegroup_acquired{job="good",instance="node1",sharegroup="senders",topic="mails",partition="0"}', values: 5x30}
+      - {series: 'gregor_sharegroup_lag{job="good",instance="node1",sharegroup="paused",topic="mails",partition="0"}', values: 50x30}
+      - {series: 'gregor_sharegroup_paused{job="good",instance="node2",sharegroup="paused"}', values: 1x30}
     alert_rule_test:
       - alertname: GregorQueueHasNoMembers
         eval_time: 20m
         exp_alerts:
           - exp_labels: {job: bad, sharegroup: senders, topic: mails, severity: warning}
             exp_annotations: {summary: "No member of the share group senders reads the records of mails.", runbook: "docs/guide/troubleshooting.md#groups-and-queues"}
+  - name: GregorQueueJobsKeepFailing
+    interval: 1m
+    input_series:
+      - {series: 'gregor_sharegroup_failing_jobs{job="bad",instance="node1",sharegroup="senders"}', values: 0 3x9}
+      - {series: 'gregor_sharegroup_failing_jobs{job="bad",instance="node2",sharegroup="senders"}', values: 0 2x9}
+      - {series: 'gregor_sharegroup_failing_jobs{job="good",instance="node1",sharegroup="senders"}', values: 1x10}
+      - {series: 'gregor_sharegroup_failing_jobs{job="good",instance="node1",sharegroup="paused"}', values: 400x10}
+      - {series: 'gregor_sharegroup_paused{job="good",instance="node1",sharegroup="paused"}', values: 1x10}
+    alert_rule_test:
+      - alertname: GregorQueueJobsKeepFailing
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {job: bad, sharegroup: senders, severity: critical}
+            exp_annotations: {summary: "Most jobs of the share group senders keep failing. Stop that with gregor share pause.", runbook: "docs/guide/troubleshooting.md#groups-and-queues"}
+  - name: GregorQueueStaysPaused
+    interval: 1m
+    input_series:
+      - {series: 'gregor_sharegroup_paused{job="bad",instance="node1",sharegroup="senders"}', values: 1x30 stale}
+      - {series: 'gregor_sharegroup_paused{job="bad",instance="node2",sharegroup="senders"}', values: 1x70}
+      - {series: 'gregor_sharegroup_paused{job="good",instance="node1",sharegroup="senders"}', values: 1x50 0x20}
+    alert_rule_test:
+      - alertname: GregorQueueStaysPaused
+        eval_time: 65m
+        exp_alerts:
+          - exp_labels: {job: bad, sharegroup: senders, severity: warning}
+            exp_annotations: {summary: "The share group senders has been paused for an hour.", runbook: "docs/guide/troubleshooting.md#groups-and-queues"}
   - name: GregorQueueHoldsRecordsBack
     interval: 1m
     input_series:

@@ -8,8 +8,10 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/groupcoord"
 	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
+	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/protocol/jobformat"
@@ -20,11 +22,13 @@ import (
 // get the name of a topic.
 func ShareGroups(each func(func(extensions.ShareStats)), name func(ids.TopicID) (string, bool)) Source {
 	return func(p *Page) {
+		failing := map[string]int64{}
 		each(func(s extensions.ShareStats) {
 			topic, ok := name(s.TopicID)
 			if !ok {
 				return
 			}
+			failing[s.Group] += s.FailingJobs
 			labels := shareLabels(s.Group, topic, s.Partition)
 			p.put("gregor_sharegroup_redeliveries_total", "Records that were delivered again to a share group since the broker leads the partition. Members have crashed, were too slow, or released them.",
 				prometheus.CounterValue, float64(s.Redeliveries), labels)
@@ -47,6 +51,24 @@ func ShareGroups(each func(func(extensions.ShareStats)), name func(ids.TopicID) 
 			p.Own("gregor_sharegroup_delayed", "Records of a share group that wait for the delay before a retry.", float64(s.Delayed), labels...)
 			p.Own("gregor_sharegroup_blocked", "Records of a share group that wait for an earlier record with the same key.", float64(s.Blocked), labels...)
 			p.Own("gregor_sharegroup_oldest_lock_seconds", "Time since the oldest lock of a share group was given or renewed.", float64(s.OldestLockMs)/1000, labels...)
+		})
+		for group, jobs := range failing {
+			p.Own("gregor_sharegroup_failing_jobs", "Jobs of a share group that keep failing on this broker. It is 0 unless over two thirds of the latest jobs have failed, and their retries fail too.",
+				float64(jobs), Label{"sharegroup", group})
+		}
+	}
+}
+
+// PausedShareGroups returns the metric that says which share groups are paused.
+func PausedShareGroups(current func() *image.Image) Source {
+	const help = "1 for a share group that is paused, and 0 for each other queue. All brokers report it."
+	return func(p *Page) {
+		current().Configs.EachOf(image.GroupResource, func(group string, own map[string]string) {
+			if configs.IsPaused(own) {
+				p.Own("gregor_sharegroup_paused", help, 1, Label{"sharegroup", group})
+			} else if configs.IsQueue(own) {
+				p.Own("gregor_sharegroup_paused", help, 0, Label{"sharegroup", group})
+			}
 		})
 	}
 }

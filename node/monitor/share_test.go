@@ -40,8 +40,12 @@ func TestLagOfShareGroups(t *testing.T) {
 func TestShareGroupsThatMembersRead(t *testing.T) {
 	each := func(f func(extensions.ShareStats)) {
 		f(extensions.ShareStats{Group: "g", TopicID: shareTopic, Partition: 2, Start: 7, Acquired: 3, Claimed: 5, Delayed: 6, Blocked: 8, OldestLockMs: 1500, Redeliveries: 4})
+		f(extensions.ShareStats{Group: "g", TopicID: shareTopic, Partition: 3, FailingJobs: 9, OnlyCounters: true})
 	}
 	got := page(t, ShareGroups(each, shareTopicName))
+	if want := `gregor_sharegroup_failing_jobs{sharegroup="g"} 9`; !strings.Contains(got, want+"\n") {
+		t.Errorf("missing: %s", want)
+	}
 	for name, value := range map[string]string{"acquired": "3", "claimed": "5", "delayed": "6", "blocked": "8", "oldest_lock_seconds": "1.5", "redeliveries_total": "4"} {
 		if want := `gregor_sharegroup_` + name + `{partition="2",sharegroup="g",topic="t"} ` + value; !strings.Contains(got, want+"\n") {
 			t.Errorf("missing: %s", want)

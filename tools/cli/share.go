@@ -25,7 +25,7 @@ func ShareCommand() *cobra.Command {
 			Long: `Shows each partition with these columns:
   START         offset before which all records are finished
   LAG           records that the group has not finished
-  AVAILABLE     those of them that a member can get now
+  AVAILABLE     those of them that a member can get now, or after a pause
   ACQUIRED      those of them that a member has locked; if the number stays at
                 share.partition.max.record.locks, the members are too slow or hang
   CLAIMED       those of them that an open transaction has accepted
@@ -56,7 +56,8 @@ that are only in tiered storage, and in partitions that Apache Kafka leads.
 			},
 		},
 		newShareCreateCommand(&o), newShareResetCommand(&o), newShareRemoveTopicCommand(&o), newShareDeleteCommand(&o),
-		newShareRedriveCommand(&o), newShareJobsCommand(&o), newShareSkipCommand(&o), newShareRetryCommand(&o))
+		newShareRedriveCommand(&o), newShareJobsCommand(&o), newShareSkipCommand(&o), newShareRetryCommand(&o),
+		newSharePauseCommand(&o), newShareResumeCommand(&o))
 	cmd.Aliases = []string{"queue"}
 	o.Register(cmd)
 	return cmd

@@ -61,6 +61,9 @@ func printJobs(t io.Writer, groups []*share.Jobs) {
 			fmt.Fprintf(t, "%s\t%s\t%d\t%d\t%s\t%s\t%s\t%d\t%s\t%s\n", human.Text(g.Group), j.Topic, j.Partition, j.Offset, key, j.State, human.Text(cmp.Or(j.Member, "-")), j.Deliveries, left, blocks)
 		}
 	}
+	for _, g := range groups {
+		printPaused(t, g.Group, g.IsPaused)
+	}
 	if more > 0 {
 		fmt.Fprintf(t, "and %d more; raise --limit to see them\n", more)
 	}

@@ -28,11 +28,51 @@ The user needs Read on the group and the topic. The audit log records the change
 }
 
 func newShareRetryCommand(o *Options) *cobra.Command {
-	return newMoveJobCommand(o, extensions.RetryJob, "available", "Redeliver one job immediately",
+	cmd := newMoveJobCommand(o, extensions.RetryJob, "available", "Redeliver one job, or all delayed jobs, immediately",
 		`Ends the lock or the delay of a job that 'gregor share jobs' lists. A stopped job gets one more
 delivery, also past --max-age. A member that has locked the job may still work on it.
 The command refuses a job that a transaction has claimed.
+
+With --all, it ends the delays of all jobs that wait for a retry, also in a paused queue, and gives
+each stopped job one more delivery. It changes no scheduled, locked or claimed job, and --max-age
+still applies. An election begins the delays again, unless the queue is paused. If some partitions
+fail, the others are changed, and the command exits with status 1.
+
 The user needs Read on the group and the topic. The audit log records the change.`)
+	cmd.Use = "retry GROUP (TOPIC PARTITION OFFSET | --all)"
+	cmd.Example += "\n  gregor share retry billing --all -b broker:9092"
+	all := cmd.Flags().Bool("all", false, "retry the delayed and stopped jobs of all partitions")
+	checkOne, retryOne := cmd.Args, cmd.RunE
+	cmd.Args = func(cmd *cobra.Command, args []string) error {
+		if *all && len(args) == 1 && args[0] != "" || !*all && checkOne(cmd, args) == nil {
+			return nil
+		}
+		return human.Usage("name one job or all: gregor share retry GROUP TOPIC PARTITION OFFSET, or gregor share retry GROUP --all " +
+			"('gregor share jobs GROUP' shows them)")
+	}
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if *all {
+			return retryAllJobs(cmd, o, args)
+		}
+		return retryOne(cmd, args)
+	}
+	return cmd
+}
+
+func retryAllJobs(cmd *cobra.Command, o *Options, names []string) error {
+	run := func(ctx context.Context, cl *kgo.Client, dryRun bool) ([]share.RetriedJobs, error) {
+		return forEachName(names, share.Named(func(ctx context.Context, cl *kgo.Client, g *share.Group) (share.RetriedJobs, error) {
+			return share.RetryAll(ctx, cl, g, dryRun)
+		}))(ctx, cl)
+	}
+	change := previewed[share.RetriedJobs]{asksOnlyIfFinal: true, run: run,
+		consequences: func(r share.RetriedJobs) consequence.List { return r.Consequences }}
+	return Show(cmd, o, change.guarded(cmd, o), func(t io.Writer, list []share.RetriedJobs) {
+		for _, r := range list {
+			fmt.Fprintf(t, "%s: %s %s\n", human.Text(r.Group), human.Count(int(r.Total()), "job", "jobs"), human.Result(command.DryRun(cmd), "made due"))
+			printPaused(t, r.Group, r.IsPaused)
+		}
+	})
 }
 
 func newMoveJobCommand(o *Options, action, result, short, long string) *cobra.Command {

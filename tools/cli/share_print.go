@@ -34,7 +34,11 @@ func printShareGroups(t io.Writer, reports []*share.Report) {
 const shareHeader = "GROUP\tSTATE\tEPOCH\tCOORDINATOR\tMEMBERS\tLAG"
 
 func printShareHead(t io.Writer, r *share.Report) {
-	fmt.Fprintf(t, "%s\t%s\t%d\t%d\t%d\t%s\n", human.Text(r.Group), r.State, r.Epoch, r.Coordinator, len(r.Members), human.Dash(r.Lag))
+	state := r.State
+	if r.IsPaused {
+		state += ",Paused" // without a blank, so that scripts find the same columns
+	}
+	fmt.Fprintf(t, "%s\t%s\t%d\t%d\t%d\t%s\n", human.Text(r.Group), state, r.Epoch, r.Coordinator, len(r.Members), human.Dash(r.Lag))
 }
 
 func printShareReport(t io.Writer, r *share.Report) {

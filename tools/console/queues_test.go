@@ -179,3 +179,26 @@ func TestQueueJobsAreRetriedAndSkipped(t *testing.T) {
 	b.await(page, "No jobs in progress")
 	jobs.click("Retry").has("no such job")
 }
+
+func TestQueueIsPausedRetriedAndResumedByThoseWhoMay(t *testing.T) {
+	t.Parallel()
+	c := startGroupCluster(t, gregortest.ClusterOptions{Topics: []gregortest.Topic{{Name: "mails", Partitions: 1, Configs: keptForever}},
+		Users: []gregortest.User{{Name: "admin", Super: true}, {Name: "watcher"}},
+		ACLs:  slices.Concat(allowedOnAll("watcher", "Topic", "Describe"), allowedOnAll("watcher", "Group", "Describe"))})
+	b, watcher, page := open(t, c.Cluster, "admin"), open(t, c.Cluster, "watcher"), groupPath("/queue", markup)
+	b.get("/queues/create").submit("queue", markup, "topics", "mails", "retry-delay", "15m").confirm()
+	c.write(c.cl, "mails", 0, "fails", 0, 0)
+	c.work(markup, 2, map[string]kgo.AckStatus{"fails": kgo.AckRelease})
+	b.await(page, "Delayed 2").lacks("Paused", "Resume").click("Pause").has("its workers get no jobs").confirm()
+
+	watcher.get(page).has("The queue is paused").lacks("Resume", "Retry all").click("Jobs").has("The queue is paused")
+	watcher.get("/queues").has("Paused")
+	watcher.get("/topics/mails/groups").has("Paused")
+	for _, action := range []string{"/queue/pause", "/queue/resume", "/queue/retry-all"} {
+		watcher.get(groupPath(action, markup)).is(http.StatusForbidden)
+	}
+
+	b.get(page).click("Retry all").has("The delay ends for 2 jobs").confirm()
+	b.get(page).has("Delayed 0", "Locked 0").click("Resume").confirm()
+	b.await(page, "Locked 2").lacks("Paused")
+}

@@ -36,9 +36,10 @@ func AddGroupSettings(ctx context.Context, cl *kgo.Client, wanted map[string]map
 }
 
 // CopyGroupSettings gives each group that has settings in the source the same ones in the destination. It returns the number
-// of groups whose settings differed. It leaves out the groups that have moved.
+// of groups whose settings differed, plus those whose pause differed. It leaves out the groups that have moved.
 func CopyGroupSettings(ctx context.Context, source, destination *kgo.Client, moved Moved, execute bool) (changed int, err error) {
 	found, failed := GroupSettings(ctx, source)
+	isListed := found != nil && failed == nil // otherwise a paused group may be missing
 	wanted := map[string]map[string]string{}
 	for _, name := range slices.Sorted(maps.Keys(found)) {
 		if s := found[name]; s.Err != nil {
@@ -51,7 +52,11 @@ func CopyGroupSettings(ctx context.Context, source, destination *kgo.Client, mov
 		failed = fmt.Errorf("the settings of the source's groups: %w", failed)
 	}
 	changed, err = setGroupSettings(ctx, destination, wanted, execute, replaceSettings)
-	return changed, errors.Join(failed, err)
+	if !isListed {
+		return changed, errors.Join(failed, err)
+	}
+	pauses, pauseErr := copyPauses(ctx, source, destination, found, moved, execute)
+	return changed + pauses, errors.Join(failed, err, pauseErr)
 }
 
 // SettingsRule chooses the changes to one group's settings. An error leaves that group as it is.

@@ -34,7 +34,9 @@ type Settings struct {
 	Own       map[string]string
 	Inherited map[string]string // the brokers' values of the keys that decide which records a topic keeps and accepts
 	Tuning    map[string]string // the brokers' values of all other keys; several topics may share the map
-	Err       error             // if set, the maps are nil
+	// IsPaused is not part of Own, so that no backup, export or plan stores a group's pause or ends it.
+	IsPaused bool
+	Err      error // if set, the maps are nil
 }
 
 // ReadSettings returns an entry for each topic.
@@ -84,6 +86,8 @@ func settingsOf(r *kmsg.DescribeConfigsResponseResource) Settings {
 			s.Tuning[c.Name] = *c.Value
 		}
 	}
+	s.IsPaused = configs.IsPaused(s.Own)
+	delete(s.Own, prop.GregorSharePaused.Name())
 	if configs.HasQueueOption(s.Own) { // each cluster marks such a queue itself, at a time of its own during an upgrade
 		delete(s.Own, prop.GregorShareQueue.Name())
 	}

@@ -77,8 +77,8 @@ func (r *run) awaitCleanReport() error {
 		return nil
 	}
 	err := r.retry("doctor to find nothing", findsNothing)
-	// Faults let locks expire, and a broker reports that for five minutes, which is longer than one wait.
-	if err != nil && strings.Contains(err.Error(), string(doctor.LocksExpire)) {
+	// Faults let locks expire and jobs fail, and a broker reports that for five minutes, which is longer than one wait.
+	if err != nil && (strings.Contains(err.Error(), string(doctor.LocksExpire)) || strings.Contains(err.Error(), string(doctor.JobsKeepFailing))) {
 		return r.retry("doctor to find no more expired locks", findsNothing)
 	}
 	return err

@@ -91,6 +91,7 @@ const (
 	GroupLosesRecords     State = "group-loses-records"
 	DeadLettersWait       State = "dead-letters-wait"
 	QueueStandsStill      State = "queue-stands-still"
+	JobsKeepFailing       State = "jobs-keep-failing"
 	LocksExpire           State = "locks-expire"
 	WorkerHangs           State = "worker-hangs"
 	JobsExpire            State = "jobs-expire"
@@ -129,7 +130,7 @@ var allStates = []State{
 	DiskFull, DiskFailed, DataSetAside, RecordsMissing, RecordsDamaged, NoOffsetsTopic, TransactionStuck,
 	TransactionHanging, ProducerPerRequest, ConnectionPerRequest, CommitPerRecord, RebalanceLoop, MetadataStorm,
 	LoginLoop, GroupStalled, GroupLosesRecords, DeadLettersWait, QueueStandsStill, LocksExpire, WorkerHangs, JobsExpire,
-	JobsFailed, JobsDiscarded, StreamsNotReady, StreamsNoStandbys, StoreFailing, CopyBehind, NoStore, StoresDiffer, RemoteGap,
+	JobsKeepFailing, JobsFailed, JobsDiscarded, StreamsNotReady, StreamsNoStandbys, StoreFailing, CopyBehind, NoStore, StoresDiffer, RemoteGap,
 	RemoteKept, RestoreUnfinished, MirrorSilent, MirrorStopped, MirrorSplit, MirrorBehind, SwitchUnfinished, NoRegistry,
 	RegistrySilent, RegistryBehind, RegistryCannotWrite, SchemasAtRisk, SchemasSkipped, SchemasLost,
 }

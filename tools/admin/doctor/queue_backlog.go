@@ -21,7 +21,7 @@ func (r queueChecks) waitingJobs(ctx context.Context, brokers []*visit, b backlo
 		}
 	}
 	maps.DeleteFunc(waiting, func(_ int32, jobs int64) bool { return jobs <= 0 })
-	if len(waiting) == 0 {
+	if len(waiting) == 0 || b.isPaused {
 		return
 	}
 	age, cause, fix := withoutWorkersAge, "it has no members", "Unless it was stopped on purpose, start its workers"

@@ -32,6 +32,7 @@ type backlog struct {
 	lags         map[int32]int64              // by partition
 	outlooks     map[int32]extensions.Outlook // by partition; none from Apache Kafka
 	failures     map[int32]failures.State     // like outlooks
+	isPaused     bool
 }
 
 // ageLimit returns the setting that limits the age of the jobs, and its value. The value is "-1" if they are held at any age.
@@ -59,7 +60,8 @@ func (r *Report) backlogs(ctx context.Context, v *visit, groups []string) (out [
 	}
 	for _, g := range resp.Groups {
 		for _, t := range g.Topics {
-			b := backlog{g.GroupID, t.Topic, t.TopicID, map[int32]int64{}, map[int32]extensions.Outlook{}, map[int32]failures.State{}}
+			b := backlog{g.GroupID, t.Topic, t.TopicID, map[int32]int64{}, map[int32]extensions.Outlook{}, map[int32]failures.State{},
+				extensions.PausedTag.In(&g.UnknownTags)}
 			for _, p := range t.Partitions {
 				if p.ErrorCode == 0 && p.Lag >= 0 {
 					b.lags[p.Partition] = p.Lag

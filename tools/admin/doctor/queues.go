@@ -58,8 +58,12 @@ func (e *examination) queues(ctx context.Context) {
 	for _, s := range slices.Concat(byLeader...) {
 		byGroup[s.Group] = append(byGroup[s.Group], s)
 	}
+	isPaused := e.pausedQueues(backlogs)
 	for _, group := range slices.Sorted(maps.Keys(byGroup)) {
 		checks := queueChecks{e.Report, group, byGroup[group]}
+		if !isPaused[group] {
+			checks.failingJobs()
+		}
 		checks.deadLetters()
 		checks.standstill()
 		checks.hungWorkers()
@@ -73,11 +77,36 @@ func (e *examination) queues(ctx context.Context) {
 	e.expiringJobs(ctx, e.answering, backlogs, byGroup, e.now)
 }
 
+// pausedQueues notes the paused share groups, and returns them.
+func (r *Report) pausedQueues(backlogs []backlog) map[string]bool {
+	isPaused := map[string]bool{}
+	for _, b := range backlogs {
+		if b.isPaused && !isPaused[b.group] {
+			isPaused[b.group] = true
+			r.note("share group "+b.group, "it is paused, so its workers get no jobs",
+				fmt.Sprintf("When they can work again, run 'gregor share resume %s'", shellWordOr(b.group, "GROUP")))
+		}
+	}
+	return isPaused
+}
+
 // queueChecks judge what the leaders report about the partitions of one share group.
 type queueChecks struct {
 	*Report
 	group      string
 	partitions []extensions.ShareStats
+}
+
+// failingJobs reports a share group in which most jobs fail, and fail again.
+func (r queueChecks) failingJobs() {
+	var jobs int64
+	for _, s := range r.partitions {
+		jobs += s.FailingJobs
+	}
+	if jobs >= extensions.MinFailingJobs {
+		r.add(JobsKeepFailing, "share group "+r.group, fmt.Sprintf("most of its jobs keep failing (at least %d so far), and are given up at the delivery limit", jobs),
+			fmt.Sprintf("Run 'gregor share pause %s', and find the cause in the workers' logs", shellWordOr(r.group, "GROUP")))
+	}
 }
 
 // deadLetters reports a share group whose dead letters cannot be written.

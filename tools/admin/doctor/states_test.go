@@ -57,6 +57,7 @@ var scenarios = map[string]struct {
 	"missing":      {filesRemoved, []State{RecordsMissing}},
 	"letters":      {lettersWait, []State{DeadLettersWait}},
 	"queue":        {queueStandsStill, []State{QueueStandsStill, JobsExpire}},
+	"failing":      {jobsKeepFailing, []State{JobsKeepFailing}},
 	"discarded":    {jobIsDiscarded, []State{JobsDiscarded}},
 	"locks":        {locksExpire, []State{LocksExpire}},
 	"worker":       {workerHangs, []State{WorkerHangs}},
@@ -430,6 +431,21 @@ func queueStandsStill(p *examined) {
 	p.has("1 job at the delivery limit blocks its key", QueueStandsStill)
 	p.run(ConfigCommand, "set topic t retention.bytes=10 --execute")
 	p.has("80% of retention.bytes=10", QueueStandsStill, JobsExpire)
+}
+
+func jobsKeepFailing(p *examined) {
+	p.start(gregortest.ClusterOptions{Topics: []gregortest.Topic{{Name: "t"}}})
+	p.run(ShareCommand, "create g t --retry-delay 0 --delivery-limit 2")
+	p.produce(p.cl, "t", 5)
+	cl := p.client(kgo.ShareGroup("g"), kgo.ConsumeTopics("t"))
+	for failures := 0; failures < 10; {
+		fetches := cl.PollFetches(p.ctx)
+		p.must(fetches.Err())
+		fetches.EachRecord(func(r *kgo.Record) { r.Ack(kgo.AckRelease) })
+		p.must(cl.FlushAcks(p.ctx))
+		failures += fetches.NumRecords()
+	}
+	p.has("gregor share pause g", JobsKeepFailing)
 }
 
 func jobIsDiscarded(p *examined) {

@@ -106,6 +106,7 @@ func find(ctx context.Context, cl *kgo.Client, names []string) map[string]*found
 	for name, o := range AskOutlooks(ctx, cl, described...) {
 		if f := out[name]; f != nil {
 			f.err = admin.WithoutMessage(o.Err)
+			f.report.IsPaused = o.IsPaused
 			f.addOffsets(o.Topics)
 		}
 	}

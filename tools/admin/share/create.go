@@ -83,6 +83,10 @@ func (c *Creation) Run(ctx context.Context, cl *kgo.Client, g *Group) (*Created,
 	if err != nil {
 		return nil, err
 	}
+	if configs.IsPaused(own) && !c.IsPlanned {
+		c.Warnings = append(c.Warnings, "the queue stays paused until you run 'gregor share resume'")
+	}
+	delete(own, PausedKey)
 	present, err := g.starts(ctx)
 	if err != nil {
 		return nil, err

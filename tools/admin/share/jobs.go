@@ -18,9 +18,10 @@ import (
 
 // Jobs is the result of gregor share jobs. Its JSON names must not change, because scripts use them.
 type Jobs struct {
-	Group string `json:"group"`
-	Jobs  []Job  `json:"jobs"`
-	More  int64  `json:"more"` // jobs beyond the limit
+	Group    string `json:"group"`
+	IsPaused bool   `json:"paused"`
+	Jobs     []Job  `json:"jobs"`
+	More     int64  `json:"more"` // jobs beyond the limit
 	// Incomplete is true if a leader has not searched its whole log for scheduled jobs.
 	Incomplete bool `json:"incomplete,omitempty"`
 }
@@ -76,6 +77,9 @@ func (f JobFilter) list(ctx context.Context, cl *kgo.Client, g *Group) (*Jobs, e
 		return nil, err
 	}
 	out, log := &Jobs{Group: g.name, Jobs: []Job{}}, newLogReader(cl)
+	if out.IsPaused, err = g.isPaused(ctx); err != nil {
+		return nil, err
+	}
 	var failed []error
 	for _, tp := range partitions {
 		list, _, err := askJobs(ctx, log, g.name, tp, f.Limit)

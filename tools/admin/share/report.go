@@ -6,7 +6,8 @@
 //	Creation       → CreateTopics, IncrementalAlterConfigs, AlterShareGroupOffsets
 //	Resetting      → ListOffsets, AlterShareGroupOffsets
 //	Delete         → DeleteGroups, IncrementalAlterConfigs
-//	JobFilter      → extensions.ListJobs, to the leaders; MovedJob sends extensions.ChangeJob
+//	SetPaused      → IncrementalAlterConfigs, then DescribeConfigs to all brokers
+//	JobFilter      → extensions.ListJobs, to the leaders; MovedJob and RetryAll send extensions.ChangeJob
 //	RedriveOptions → Fetch from the dead-letter topic, the call Redrive, and Produce for copies
 package share
 
@@ -14,6 +15,7 @@ package share
 type Report struct {
 	Group       string      `json:"group"`
 	State       string      `json:"state"`
+	IsPaused    bool        `json:"paused"`
 	Epoch       int32       `json:"epoch"`
 	Coordinator int32       `json:"coordinator"`
 	Lag         int64       `json:"lag"` // sum for the partitions with a start offset; -1 if there is none, or if a lag is not known

@@ -40,8 +40,9 @@ func AskGroups(ctx context.Context, cl *kgo.Client, names []string) map[string]D
 
 // Offsets is the progress of a share group. Each partition may have an error code, and an extensions.OutlookTag.
 type Offsets struct {
-	Topics []kmsg.DescribeShareGroupOffsetsResponseGroupTopic
-	Err    error
+	Topics   []kmsg.DescribeShareGroupOffsetsResponseGroupTopic
+	Err      error
+	IsPaused bool // only from AskOutlooks
 }
 
 // ByPartition returns the partitions of all topics.
@@ -79,7 +80,7 @@ func sendToCoordinators(ctx context.Context, cl *kgo.Client, req *kmsg.DescribeS
 	fail(req, admin.ErrNoAnswer)
 	admin.EachShard(ctx, cl, req, func(_ kgo.BrokerMetadata, resp *kmsg.DescribeShareGroupOffsetsResponse) {
 		for _, g := range resp.Groups {
-			out[g.GroupID] = Offsets{g.Topics, admin.NewError(g.ErrorCode, g.ErrorMessage)}
+			out[g.GroupID] = Offsets{g.Topics, admin.NewError(g.ErrorCode, g.ErrorMessage), extensions.PausedTag.In(&g.UnknownTags)}
 		}
 	}, fail)
 	return out
@@ -93,11 +94,13 @@ func offsetsRequest(names ...string) *kmsg.DescribeShareGroupOffsetsRequest {
 	return req
 }
 
-// OutlookRequest returns a request for the offsets of at most admin.TagsPerRequest groups, which also asks for extensions.OutlookTag.
+// OutlookRequest returns a request for the offsets of at most admin.TagsPerRequest groups, which also asks for extensions.OutlookTag
+// and extensions.PausedTag.
 func OutlookRequest(names ...string) *kmsg.DescribeShareGroupOffsetsRequest {
 	req := offsetsRequest(names...)
 	for i := range req.Groups {
 		extensions.OutlookTag.Ask(&req.Groups[i].UnknownTags)
+		extensions.PausedTag.Set(&req.Groups[i].UnknownTags)
 	}
 	return req
 }

@@ -82,6 +82,7 @@ func TestTopicsAndQueues(t *testing.T) {
 		{"topics: [{name: a.b}, {name: a_b}]", "f:1: the topic a_b collides with a.b…"},
 		{"topics: [{name: copy, partitions: 2}]", "f:1: a mirror or a restore manages…"},
 		{"queues: [{name: q, topics: t}]", "~ queue q: share.isolation.level read_uncommitted -> read_committed"},
+		{"queues: [{name: q, topics: t, config: {gregor.share.paused: true}}]", "f:1: gregor.share.paused is no part of…"},
 		{"queues: [{name: q, topics: t, config: {gregor.share.order.max.records: 2}}]", "f:1: gregor.share.order.block.enable and…"},
 		{"queues: [{name: busy, topics: t, config: {share.delivery.count.limit: 3}}]", "+ queue busy: share.delivery.count.limit 3"},
 		{"{topics: [{name: new}], queues: [{name: busy, topics: [t, new]}]}",

@@ -80,6 +80,9 @@ func (p *planner) planQueue(q spec.Queue, isDeclared map[string]bool) {
 	result := map[string]string{}
 	maps.Copy(result, present.Own)
 	maps.Copy(result, change.Set)
+	if _, isSet := q.Config[share.PausedKey]; isSet {
+		p.problems.Add(q.At, "%s is no part of a queue's definition: remove it, and use 'gregor share pause' and 'resume'", share.PausedKey)
+	}
 	if share.LacksOrder(change.Set, result) { // package share would name the flags of its command
 		p.problems.Add(q.At, `%s and %s need an order: add "%s: key"`,
 			prop.GregorShareOrderBlockEnable.Name(), prop.GregorShareOrderMaxRecords.Name(),

@@ -171,7 +171,7 @@ func (f *flags) runShare(cmd *cobra.Command, topics []string) error {
 		if err := checkTopics(cmd.Context(), cl, topics); err != nil {
 			return err
 		}
-		noticeNewGroup(cmd.Context(), cl, f.share)
+		noticeGroup(cmd.Context(), cl, f.share)
 		return nil
 	})
 	if err != nil {

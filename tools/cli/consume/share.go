@@ -118,7 +118,7 @@ func (s *shareReader) awaitEnd(ctx context.Context, cl *kgo.Client) error {
 // records may still be unreachable: other members may have their partitions, or they may wait for earlier records.
 func (s *shareReader) available(ctx context.Context, cl *kgo.Client) (available, busy bool, _ error) {
 	r, err := share.Describe(ctx, cl, s.share)
-	if err != nil {
+	if err != nil || r.IsPaused {
 		return false, false, err
 	}
 	for _, topic := range s.topics {
@@ -147,9 +147,13 @@ func checkTopics(ctx context.Context, cl *kgo.Client, topics []string) error {
 	return errors.Join(errs...)
 }
 
-// noticeNewGroup tells the user if joining will create the share group, because its name may be mistyped.
-func noticeNewGroup(ctx context.Context, cl *kgo.Client, group string) {
-	if _, err := share.Describe(ctx, cl, group); errors.Is(err, kerr.GroupIDNotFound) { // the member reports other errors
+// noticeGroup tells the user if the share group is paused, or if joining will create it, because its name may be mistyped.
+func noticeGroup(ctx context.Context, cl *kgo.Client, group string) {
+	r, err := share.Describe(ctx, cl, group)
+	if r != nil && r.IsPaused {
+		command.Notice("share group %s is paused, so consume gets no records until 'gregor share resume'", group)
+	}
+	if errors.Is(err, kerr.GroupIDNotFound) { // the member reports other errors
 		command.Notice("share group %s does not exist, so consume creates it; 'gregor share list' shows the groups, and 'gregor share delete' removes one", group)
 	}
 }

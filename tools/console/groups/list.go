@@ -21,6 +21,7 @@ type row struct {
 	members     int // -1 if it is not known
 	lag         *lag
 	standsStill bool
+	isPaused    bool
 }
 
 func (g *row) kind() string { return kindOf(g.Type, g.Protocol) }

@@ -33,6 +33,7 @@ func addQueueLags(rows []*row, reports []*share.Report, topic string) map[string
 	for _, g := range rows {
 		if q := byName[g.Group]; q != nil {
 			g.members, g.lag = len(q.Members), queueLag(q, topic)
+			g.isPaused = q.IsPaused
 		}
 	}
 	return byName
@@ -208,4 +209,5 @@ var settingNames = map[string]string{
 	prop.ErrorsDeadletterqueueCopyRecordEnable.Name(): "Copy records into dead letters", prop.GregorShareMaxAgeMs.Name(): "Maximum age",
 	prop.GregorShareOrderMaxRecords.Name(): "Records per key and fetch", prop.GregorShareOrderBlockEnable.Name(): "Block a key at the delivery limit",
 	prop.GregorShareDeliveryDelayMs.Name(): "Delay before the first delivery", prop.GregorShareDeliverAtEnable.Name(): "Scheduled by a header",
+	share.PausedKey: "Paused",
 }
