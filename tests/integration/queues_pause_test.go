@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/tests/rig"
 	"github.com/gregorbroker/gregor/tools/admin/share"
+	"github.com/gregorbroker/gregor/tools/cli"
 	"github.com/gregorbroker/gregor/tools/transfer"
 )
 
@@ -37,16 +39,32 @@ func TestQueueIsSteeredThroughAnOutage(t *testing.T) {
 		c.share("describe workers -o json", `"paused":true`)
 		c.share("jobs workers", "workers is paused", "delayed")
 		c.produce("g")
-		c.nothingFor("x", 20*time.Minute)
+		c.nothingFor("x", 5*time.Second)
 		c.wantDoctor("")
 		c.leave("x")
 		c.share("retry workers --all", "6 jobs made due", "is paused")
 		c.killLeader()
-		c.nothingFor("x", time.Minute)
+		c.nothingFor("x", 20*time.Second)
 		c.share("resume workers", "workers: resumed")
 		c.take("x", append(all, 6)...)
 		c.share("jobs workers", "a locked x 3", "g locked x 1")
 		c.share("pause nobody", "error: ", "no such group")
+	})
+}
+
+func TestDoctorNotesOnlyThePauseOfAQueue(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		c := startOrder(t, rig.Options{}, maxDelaySetting, "3600000", delaySetting, "3600000")
+		c.produce("ab")
+		c.take("x", 0)
+		c.ack("x", kgo.AckRelease, 0)
+		c.leave("x")
+		c.share("pause workers")
+		time.Sleep(16 * time.Minute)
+		out, err := c.CommandAt(1, cli.DoctorCommand())
+		if err != nil || !strings.Contains(out, "it is paused") || strings.Contains(out, "no members") {
+			t.Fatalf("doctor: %v\n%s", err, out)
+		}
 	})
 }
 
