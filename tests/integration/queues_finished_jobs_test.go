@@ -120,8 +120,9 @@ func TestUnchangedPasswordKeepsItsConnections(t *testing.T) {
 }
 
 // Each broker leads two partitions. The seed chooses the duration of each job, and the moment of each stop.
+// A worker holds up to two jobs of each broker, which together must end within sharegroup.MaxDrainMs.
 func TestQueueRepeatsNoJobWheneverABrokerStops(t *testing.T) {
-	for _, longest := range []time.Duration{200 * time.Millisecond, 9 * time.Second} {
+	for _, longest := range []time.Duration{200 * time.Millisecond, 3 * time.Second} {
 		t.Run(longest.String(), func(t *testing.T) {
 			seed := rand.Uint64()
 			t.Log("seed", seed)
