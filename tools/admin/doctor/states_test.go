@@ -435,8 +435,10 @@ func queueStandsStill(p *examined) {
 
 func jobsKeepFailing(p *examined) {
 	p.start(gregortest.ClusterOptions{Topics: []gregortest.Topic{{Name: "t"}}})
-	p.run(ShareCommand, "create g t --retry-delay 0 --delivery-limit 2")
-	p.produce(p.cl, "t", 5)
+	p.run(ShareCommand, "create g t --retry-delay 0")
+	for range 5 {
+		p.produce(p.cl, "t", 1)
+	}
 	cl := p.client(kgo.ShareGroup("g"), kgo.ConsumeTopics("t"))
 	for failures := 0; failures < 10; {
 		fetches := cl.PollFetches(p.ctx)
