@@ -7,6 +7,7 @@ import (
 	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/groupcoord/modern"
 	"github.com/gregorbroker/gregor/protocol/extensions"
+	"github.com/gregorbroker/gregor/protocol/failures"
 	"github.com/gregorbroker/gregor/protocol/frame"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
@@ -93,7 +94,7 @@ type sharePartition struct {
 // requestedOffsets returns the partitions that the request names. If the request names no topics, it
 // returns all partitions for which the group has a state.
 func (sh *shard) requestedOffsets(req *kmsg.DescribeShareGroupOffsetsRequestGroup) *shareOffsets {
-	d := &shareOffsets{readsWhole: extensions.FailuresTag.In(&req.UnknownTags) || deliverystate.StateTag.In(&req.UnknownTags)}
+	d := &shareOffsets{readsWhole: failures.Tag.In(&req.UnknownTags) || deliverystate.StateTag.In(&req.UnknownTags)}
 	named := frame.Repeats[ids.TopicPartition]{}
 	for _, t := range req.Topics {
 		id, _ := sh.s.topics.IDOf(t.Topic)
@@ -202,8 +203,8 @@ func (d *shareOffsets) describe(asked *kmsg.DescribeShareGroupOffsetsRequestGrou
 		if wantsRanges && p.state.HasLag() && p.end.TruncatedStart == nil {
 			extensions.UnfinishedTag.Set(&entry.UnknownTags, p.unfinishedRanges())
 		}
-		if p.whole != nil && extensions.FailuresTag.In(&asked.UnknownTags) {
-			extensions.FailuresTag.Set(&entry.UnknownTags, p.whole.Failures)
+		if p.whole != nil && failures.Tag.In(&asked.UnknownTags) {
+			failures.Tag.Set(&entry.UnknownTags, p.whole.Failures)
 		}
 		if p.whole != nil && p.end.TruncatedStart == nil && deliverystate.StateTag.In(&asked.UnknownTags) {
 			deliverystate.StateTag.Set(&entry.UnknownTags, *p.whole)

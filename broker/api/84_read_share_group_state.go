@@ -6,7 +6,7 @@ import (
 
 	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/conn"
-	"github.com/gregorbroker/gregor/protocol/extensions"
+	"github.com/gregorbroker/gregor/protocol/failures"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -40,7 +40,7 @@ func newReadShareGroupState(all ShareStates, access *Authorizer) Handle {
 							deliverystate.CheckpointTag.Set(&out.UnknownTags, s.Checkpoint)
 						}
 						if !s.Failures.IsZero() {
-							extensions.FailuresTag.Set(&out.UnknownTags, s.Failures)
+							failures.Tag.Set(&out.UnknownTags, s.Failures)
 						}
 					}
 					g.done()

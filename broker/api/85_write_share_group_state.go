@@ -7,6 +7,7 @@ import (
 	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/extensions"
+	"github.com/gregorbroker/gregor/protocol/failures"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -37,7 +38,7 @@ func newWriteShareGroupState(all ShareStates, access *Authorizer) Handle {
 				checkpoint, _ := deliverystate.CheckpointTag.Get(&p.UnknownTags)
 				s := deliverystate.State{StateEpoch: p.StateEpoch, LeaderEpoch: ids.LeaderEpoch(p.LeaderEpoch), StartOffset: ids.Offset(p.StartOffset),
 					DeliveryCompleteCount: p.DeliveryCompleteCount, Batches: writtenBatches(p.StateBatches), Checkpoint: checkpoint}
-				s.Failures, _ = extensions.FailuresTag.Get(&p.UnknownTags)
+				s.Failures, _ = failures.Tag.Get(&p.UnknownTags)
 				s.Replaces = extensions.ReplacesTag.In(&p.UnknownTags)
 				states.Write(k, s, func(err *kerr.Error) {
 					out.ErrorCode, out.ErrorMessage = codeAndMessage(err)

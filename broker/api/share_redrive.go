@@ -12,7 +12,7 @@ import (
 	"github.com/gregorbroker/gregor/sharegroup/window"
 )
 
-type redriveCall = Incoming[extensions.RedriveRequest, extensions.JobChanged]
+type redriveCall = Incoming[failures.Request, extensions.JobChanged]
 
 var errOldBrokers = errors.New("a broker runs Apache Kafka or an earlier release of gregor, and would forget the redrive; " +
 	"finish the upgrade or the migration first")
@@ -28,7 +28,7 @@ var redriveCodes = map[error]*kerr.Error{
 
 // serveRedrive registers the call with which operators deliver failed jobs again.
 func serveRedrive(p *Parts) {
-	ServeWith(p.Calls, extensions.Redrive, CallHandler[extensions.RedriveRequest, extensions.JobChanged]{
+	ServeWith(p.Calls, failures.Redrive, CallHandler[failures.Request, extensions.JobChanged]{
 		Handle: func(in redriveCall) { redrive(p, in) },
 		Refuse: func(in redriveCall, err *kerr.Error) { answerRedrive(in, err) },
 		AuditAs: func(in redriveCall) kmsg.Request {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/gregorbroker/gregor/groupcoord/deliverystate"
 	"github.com/gregorbroker/gregor/protocol/extensions"
+	"github.com/gregorbroker/gregor/protocol/failures"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -89,7 +90,7 @@ func encodeWrite(group string, list []*shareOperation) kmsg.Request {
 			deliverystate.CheckpointTag.Set(&p.UnknownTags, o.state.Checkpoint)
 		}
 		if !o.state.Failures.IsZero() {
-			extensions.FailuresTag.Set(&p.UnknownTags, o.state.Failures)
+			failures.Tag.Set(&p.UnknownTags, o.state.Failures)
 		}
 		if o.state.Replaces {
 			extensions.ReplacesTag.Set(&p.UnknownTags)
@@ -152,7 +153,7 @@ func decodeShare(r kmsg.Response) map[ids.TopicIDPartition]shareResult {
 			for _, p := range t.Partitions {
 				checkpoint, _ := deliverystate.CheckpointTag.Get(&p.UnknownTags)
 				s := deliverystate.State{StateEpoch: p.StateEpoch, StartOffset: ids.Offset(p.StartOffset), Checkpoint: checkpoint}
-				s.Failures, _ = extensions.FailuresTag.Get(&p.UnknownTags)
+				s.Failures, _ = failures.Tag.Get(&p.UnknownTags)
 				for _, b := range p.StateBatches {
 					s.Batches = append(s.Batches, deliverystate.Batch{First: ids.Offset(b.FirstOffset), Last: ids.Offset(b.LastOffset),
 						DeliveryState: deliverystate.DeliveryState(b.DeliveryState), DeliveryCount: b.DeliveryCount})

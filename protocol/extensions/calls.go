@@ -165,9 +165,10 @@ var (
 		Name: "change-job", Carrier: kmsg.AlterShareGroupOffsets, Needs: onGroupAndTopic(read),
 		Without: "it is not sent, because ListJobs has no answer",
 	})
-	// Redrive delivers failed jobs again. It needs the permissions of a reset.
-	Redrive = declare(redriveLayout, Declaration{
+	// Redrive delivers failed jobs again. It needs the permissions of a reset. Package failures binds it.
+	Redrive = declareUnbound(Declaration{
 		Name: "redrive", Carrier: kmsg.AlterShareGroupOffsets, Needs: onGroupAndTopic(read),
+		Tag:     redriveTag,
 		Without: "the command says that the cluster cannot redrive jobs",
 	})
 )

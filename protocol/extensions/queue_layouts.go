@@ -83,10 +83,7 @@ var listJobsLayout = func() layout[JobQuery, JobList] {
 	return l
 }()
 
-var (
-	changeJobLayout = jobChangeLayout(jobChangeTag, func(q *GroupJobChange) *string { return &q.Group })
-	redriveLayout   = jobChangeLayout(redriveTag, func(q *RedriveRequest) *string { return &q.Group })
-)
+var changeJobLayout = jobChangeLayout(jobChangeTag, func(q *GroupJobChange) *string { return &q.Group })
 
 // jobChangeLayout returns the layout of a call that changes jobs. Its handler must reject the zero request, which stands
 // for a malformed one.

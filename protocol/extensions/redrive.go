@@ -1,13 +1,8 @@
 package extensions
 
-import (
-	"github.com/gregorbroker/gregor/protocol/failures"
-	"github.com/gregorbroker/gregor/protocol/ids"
-)
-
 // FailuresTag describes the failed jobs of a share partition. In WriteShareGroupState it has their changes, and the
 // response to ReadShareGroupState has it unasked. In DescribeShareGroupOffsets it is asked and answered like OutlookTag.
-var FailuresTag = Tag[failures.State]{1_000_341, failures.State.Encode, failures.Decode}
+const FailuresTag Unbound = 1_000_341
 
 // ReplacesTag of a partition in WriteShareGroupState means that the write contains the whole state.
 const ReplacesTag Flag = 1_000_342
@@ -16,16 +11,10 @@ const ReplacesTag Flag = 1_000_342
 // asked and answered like OutlookTag.
 const ShareStateTag Unbound = 1_000_343
 
-// RedriveRequest asks the leader of a partition to deliver jobs again, and to mark their dead letters.
-type RedriveRequest struct {
-	Group     string      `json:"-"`
-	Topic     string      `json:"topic"`
-	TopicID   ids.TopicID `json:"topicId"`
-	Partition int32       `json:"partition"`
-	failures.Change
+// redriveTag has the request of the call Redrive.
+const redriveTag = 1_000_344
+
+// BindJobChange gives its request to a call that is answered like ChangeJob.
+func BindJobChange[Q any](d *Declaration, groupOf func(*Q) *string) Call[Q, JobChanged] {
+	return Call[Q, JobChanged]{d, jobChangeLayout(Tag[Q]{number: d.Tag}, groupOf)}
 }
-
-// Scope implements Scoped.
-func (r RedriveRequest) Scope() (group, topic string) { return r.Group, r.Topic }
-
-var redriveTag = Tag[RedriveRequest]{number: 1_000_344}

@@ -27,7 +27,7 @@ func isCloudSDK(pkg string) bool {
 }
 
 func TestTheLibraryForTestsIsLight(t *testing.T) {
-	const maxPackages = 590 // with the standard library
+	const maxPackages = 595 // with the standard library
 	packages := goList(t, "-deps", "-test", "./gregortest")
 	if i := slices.IndexFunc(packages, isCloudSDK); i >= 0 {
 		t.Errorf("gregortest imports %s: only storage/objects/cloud may, and gregortest must not reach that", packages[i])

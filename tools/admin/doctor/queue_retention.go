@@ -52,7 +52,7 @@ func (b backlog) ageLimit(retentionMs string) (key, ms string) {
 func (r *Report) backlogs(ctx context.Context, v *visit, groups []string) (out []backlog) {
 	req := share.OutlookRequest(groups...)
 	for i := range req.Groups {
-		extensions.FailuresTag.Ask(&req.Groups[i].UnknownTags)
+		failures.Tag.Ask(&req.Groups[i].UnknownTags)
 	}
 	resp, err := req.RequestWith(ctx, v)
 	if !r.answered(retentionCheck, err) {
@@ -69,7 +69,7 @@ func (r *Report) backlogs(ctx context.Context, v *visit, groups []string) (out [
 				if o, ok := extensions.OutlookTag.Get(&p.UnknownTags); ok {
 					b.outlooks[p.Partition] = o
 				}
-				if f, _ := extensions.FailuresTag.Get(&p.UnknownTags); !f.IsZero() {
+				if f, _ := failures.Tag.Get(&p.UnknownTags); !f.IsZero() {
 					b.failures[p.Partition] = f
 				}
 			}

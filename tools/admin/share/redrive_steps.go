@@ -9,7 +9,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/failures"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/protocol/logread"
@@ -119,7 +118,7 @@ func (r *redrive) send(ctx context.Context, t *target, c failures.Change) error 
 		return nil
 	}
 	c.After, c.Number = t.failed.Redrive, 1+rand.Int64N(1<<52) // a number in JSON has 53 bits
-	request := extensions.RedriveRequest{Group: r.group, Topic: t.topic, TopicID: t.id, Partition: t.partition, Change: c}
+	request := failures.Request{Group: r.group, Topic: t.topic, TopicID: t.id, Partition: t.partition, Change: c}
 	leaders := r.logs.topic(t.topic)
 	err := logread.Retry(ctx, retryTimeout, func() error {
 		err := r.sendOnce(ctx, leaders, request)
@@ -137,12 +136,12 @@ func (r *redrive) send(ctx context.Context, t *target, c failures.Change) error 
 	return err
 }
 
-func (r *redrive) sendOnce(ctx context.Context, leaders *admin.Leaders, request extensions.RedriveRequest) error {
+func (r *redrive) sendOnce(ctx context.Context, leaders *admin.Leaders, request failures.Request) error {
 	leader, _, err := leaders.Find(ctx, request.Partition)
 	if err != nil {
 		return err
 	}
-	answer, isAnswered, err := extensions.Redrive.Send(ctx, r.cl.Broker(int(leader)).Request, request)
+	answer, isAnswered, err := failures.Redrive.Send(ctx, r.cl.Broker(int(leader)).Request, request)
 	switch {
 	case isAnswered:
 		return admin.NewError(answer.ErrorCode, answer.ErrorMessage)

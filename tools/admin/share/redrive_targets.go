@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/failures"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/protocol/logread"
@@ -53,7 +52,7 @@ type Targets struct {
 // AskTargets reads the state of a queue, with one request.
 func AskTargets(ctx context.Context, cl *kgo.Client, group string) (*Targets, error) {
 	req := offsetsRequest(group)
-	extensions.FailuresTag.Ask(&req.Groups[0].UnknownTags)
+	failures.Tag.Ask(&req.Groups[0].UnknownTags)
 	offsets := sendToCoordinators(ctx, cl, req)[group]
 	out := &Targets{cl: cl, group: group, byName: map[topicPartition]*target{}, names: map[ids.TopicID]string{}, exists: map[ids.TopicID]bool{}}
 	for _, described := range offsets.Topics {
@@ -61,7 +60,7 @@ func AskTargets(ctx context.Context, cl *kgo.Client, group string) (*Targets, er
 		for _, p := range described.Partitions {
 			t := &target{topicPartition: topicPartition{described.Topic, p.Partition}, id: described.TopicID}
 			var isKnown bool
-			if t.failed, isKnown = extensions.FailuresTag.Get(&p.UnknownTags); !isKnown {
+			if t.failed, isKnown = failures.Tag.Get(&p.UnknownTags); !isKnown {
 				if t.err = admin.NewError(p.ErrorCode, p.ErrorMessage); t.err == nil {
 					t.err = logread.Permanent(errNoFailures)
 				}
