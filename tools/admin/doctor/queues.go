@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/gregorbroker/gregor/protocol/extensions"
-	"github.com/gregorbroker/gregor/tools/admin"
 	"github.com/gregorbroker/gregor/tools/admin/group"
 	"github.com/gregorbroker/gregor/tools/admin/share"
 	"github.com/gregorbroker/gregor/tools/human"
@@ -35,7 +34,7 @@ func (e *examination) queues(ctx context.Context) {
 		states, err := group.OfType(ctx, v, "share")
 		r.answered("dead letters", err)
 		own.groups, own.states = slices.Sorted(maps.Keys(states)), states
-		for part := range slices.Chunk(own.groups, admin.TagsPerRequest/2) {
+		for part := range slices.Chunk(own.groups, share.GroupsPerRequest) {
 			own.backlogs = append(own.backlogs, r.backlogs(ctx, v, part)...)
 		}
 		return own

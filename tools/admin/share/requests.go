@@ -64,7 +64,7 @@ func AskOffsets(ctx context.Context, cl *kgo.Client, names ...string) map[string
 // AskOutlooks is AskOffsets, and also asks for extensions.OutlookTag.
 func AskOutlooks(ctx context.Context, cl *kgo.Client, names ...string) map[string]Offsets {
 	out := map[string]Offsets{}
-	for part := range slices.Chunk(names, admin.TagsPerRequest) {
+	for part := range slices.Chunk(names, GroupsPerRequest) {
 		maps.Copy(out, sendToCoordinators(ctx, cl, OutlookRequest(part...)))
 	}
 	return out
@@ -94,7 +94,10 @@ func offsetsRequest(names ...string) *kmsg.DescribeShareGroupOffsetsRequest {
 	return req
 }
 
-// OutlookRequest returns a request for the offsets of at most admin.TagsPerRequest groups, which also asks for extensions.OutlookTag
+// GroupsPerRequest leaves room for the two tags of OutlookRequest on each group, and for one of its caller.
+const GroupsPerRequest = admin.TagsPerRequest / 3
+
+// OutlookRequest returns a request for the offsets of at most GroupsPerRequest groups, which also asks for extensions.OutlookTag
 // and extensions.PausedTag.
 func OutlookRequest(names ...string) *kmsg.DescribeShareGroupOffsetsRequest {
 	req := offsetsRequest(names...)
