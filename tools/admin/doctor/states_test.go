@@ -58,6 +58,7 @@ var scenarios = map[string]struct {
 	"letters":      {lettersWait, []State{DeadLettersWait}},
 	"queue":        {queueStandsStill, []State{QueueStandsStill, JobsExpire}},
 	"failing":      {jobsKeepFailing, []State{JobsKeepFailing}},
+	"letters":      {letterWaits, []State{JobsFailed}},
 	"discarded":    {jobIsDiscarded, []State{JobsDiscarded}},
 	"locks":        {locksExpire, []State{LocksExpire}},
 	"worker":       {workerHangs, []State{WorkerHangs}},
@@ -458,6 +459,15 @@ func jobIsDiscarded(p *examined) {
 	p.produce(p.cl, "t", 1)
 	p.must(p.client(kgo.ShareGroup("g"), kgo.ConsumeTopics("t")).PollFetches(p.ctx).Err())
 	p.has("without a dead letter (1 bad-time)", JobsDiscarded)
+}
+
+func letterWaits(p *examined) {
+	p.start(gregortest.ClusterOptions{Topics: []gregortest.Topic{{Name: "t"}}})
+	p.run(ShareCommand, "create g t --max-age 1h")
+	p.must(p.cl.ProduceSync(p.ctx, &kgo.Record{Topic: "t", Timestamp: time.Now().Add(-2 * time.Hour)}).FirstErr())
+	p.produce(p.cl, "t", 1)
+	p.must(p.client(kgo.ShareGroup("g"), kgo.ConsumeTopics("t")).PollFetches(p.ctx).Err())
+	p.has("1 dead letter waits in dlq.queue.g", JobsFailed)
 }
 
 func locksExpire(p *examined) {

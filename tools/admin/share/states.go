@@ -18,7 +18,7 @@ var stateTag = extensions.Bind(extensions.ShareStateTag, slices.Clone[[]byte],
 	func(value []byte) ([]byte, error) { return slices.Clone(value), nil })
 
 const (
-	// entriesPerRequest allows two tags for each group or partition.
+	// entriesPerRequest allows two tags for each partition.
 	entriesPerRequest = admin.TagsPerRequest / 2
 	// stateBytesPerRequest is far below socket.request.max.bytes.
 	stateBytesPerRequest = 8 << 20
@@ -27,7 +27,7 @@ const (
 // AskStates is AskOutlooks, and also asks for the results of StateOf.
 func AskStates(ctx context.Context, cl *kgo.Client, names ...string) map[string]Offsets {
 	out := map[string]Offsets{}
-	for part := range slices.Chunk(names, entriesPerRequest) {
+	for part := range slices.Chunk(names, GroupsPerRequest) {
 		req := OutlookRequest(part...)
 		for i := range req.Groups {
 			stateTag.Ask(&req.Groups[i].UnknownTags)
