@@ -204,10 +204,12 @@ func (d *shareOffsets) describe(asked *kmsg.DescribeShareGroupOffsetsRequestGrou
 			extensions.UnfinishedTag.Set(&entry.UnknownTags, p.unfinishedRanges())
 		}
 		if p.whole != nil && failures.Tag.In(&asked.UnknownTags) {
-			failures.Tag.Set(&entry.UnknownTags, p.whole.Failures)
+			failures.Tag.Set(&entry.UnknownTags, p.failures())
 		}
 		if p.whole != nil && p.end.TruncatedStart == nil && deliverystate.StateTag.In(&asked.UnknownTags) {
-			deliverystate.StateTag.Set(&entry.UnknownTags, *p.whole)
+			copied := *p.whole
+			copied.Failures = copied.Failures.ForCopy(p.id)
+			deliverystate.StateTag.Set(&entry.UnknownTags, copied)
 		}
 		t.Partitions = append(t.Partitions, entry)
 	}
@@ -231,6 +233,16 @@ func (p *sharePartition) describe() kmsg.DescribeShareGroupOffsetsResponseGroupT
 		r.Lag = p.end.Lag(&p.state)
 	}
 	return r
+}
+
+// failures returns the failed jobs, with only the unfinished ones in Returned.
+func (p *sharePartition) failures() failures.State {
+	f := p.whole.Failures
+	f.Returned = nil
+	for _, r := range p.unfinished.Ranges {
+		f.Returned = append(f.Returned, p.whole.Failures.Returned.Within(r.From, r.To-1)...)
+	}
+	return f
 }
 
 func (p *sharePartition) unfinishedRanges() (ranges [][2]ids.Offset) {

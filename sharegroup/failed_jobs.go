@@ -13,6 +13,9 @@ import (
 // ErrRedriven means that a failures.Change is based on an earlier state.
 var ErrRedriven = errors.New("another redrive or an election has changed the queue meanwhile")
 
+// ErrPausedAndFull is window.ErrNoRoom for a group whose members cannot make room.
+var ErrPausedAndFull = errors.New("20,000 jobs of the partition are waiting, and the queue is paused; run 'gregor share resume' first")
+
 // failedJobs is a partition's failures.State, with the changes that are not stored yet.
 type failedJobs struct {
 	failures.State
@@ -25,11 +28,14 @@ type failedJobs struct {
 // Redrive carries out a valid change, and calls done when it is stored. The parameter `leader` is the epoch in which this
 // broker leads the partition.
 func (s *Service) Redrive(k deliverystate.Key, leader ids.LeaderEpoch, c *failures.Change, done func(error)) {
-	s.withLoaded(k, leader, func(p *Partition, _ *window.Settings) func() {
+	s.withLoaded(k, leader, func(p *Partition, settings *window.Settings) func() {
 		if err := p.err; err != nil {
 			return func() { done(err) }
 		}
 		refused := p.redrive(c)
+		if refused == window.ErrNoRoom && settings.Paused {
+			refused = ErrPausedAndFull
+		}
 		if refused != nil && p.failed.storedVersion == p.failed.version {
 			return func() { done(refused) }
 		}
@@ -62,6 +68,7 @@ func (p *Partition) redrive(c *failures.Change) error {
 		return err
 	}
 	p.window.Reopen(c.Jobs)
+	p.redrives.Add(1)
 	f.State, f.unstored = next, failures.State{}
 	f.version++
 	return nil
@@ -134,7 +141,7 @@ func (p *Partition) noteLogStart(logStart ids.Offset) {
 	}
 	for _, g := range p.window.Unfinished(0, logStart) {
 		for _, jobs := range f.Returned.Within(g.First, g.Last) {
-			f.Deleted.Add(failures.Span{First: jobs.First, Last: jobs.Last})
+			f.Deleted.Add(jobs)
 			f.version++
 		}
 	}

@@ -49,20 +49,30 @@ func (p *Partition) noteMember(r *window.Request, s *window.Settings, log KeyRea
 	p.window.Spread(len(o.fetchedAt))
 }
 
-// missingKeys returns the offsets whose keys the window needs next.
-func (p *Partition) missingKeys(s *window.Settings) (from, to ids.Offset) {
+// missingKeys returns the offsets whose keys the window needs next. areRunning means that they are a result of
+// window.MissingRunningKeys.
+func (p *Partition) missingKeys(s *window.Settings) (from, to ids.Offset, areRunning bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.err != nil {
-		return 0, 0
+		return 0, 0, false
 	}
-	return p.window.MissingKeys(s)
+	if from, to = p.window.MissingKeys(s); from < to {
+		return from, to, false
+	}
+	from, to = p.window.MissingRunningKeys()
+	return from, to, true
 }
 
 // readKeys gives the window the keys that it needs. The result is true if it needs more than the log has. The caller
 // holds p.acquiring, but not p.mu: acknowledgements continue while batches are decompressed.
 func (p *Partition) readKeys(s *window.Settings, log KeyReader) (atEnd bool, err error) {
-	for from, to := p.missingKeys(s); from < to; from, to = p.missingKeys(s) {
+	for {
+		redrives := p.redrives.Load()
+		from, to, areRunning := p.missingKeys(s)
+		if from >= to {
+			return false, nil
+		}
 		part, err := log.ReadKeys(from, to)
 		if err != nil {
 			return false, err
@@ -70,22 +80,25 @@ func (p *Partition) readKeys(s *window.Settings, log KeyReader) (atEnd bool, err
 		if part.End == from && part.LogStart <= from {
 			return true, nil
 		}
-		p.mu.Lock()
-		if p.err == nil && p.needsNoKeyBefore(from, s) {
-			p.window.AddKeys(part.Keys, max(part.End, part.LogStart))
-			if p.truncate(part.LogStart) {
-				p.store(nil, func(error) {})
-			}
-		}
-		p.mu.Unlock()
+		p.addKeys(part, areRunning, redrives)
 	}
-	return false, nil
 }
 
-// needsNoKeyBefore is false if a redrive has returned earlier records during a read of keys. The caller holds p.mu.
-func (p *Partition) needsNoKeyBefore(from ids.Offset, s *window.Settings) bool {
-	first, _ := p.window.MissingKeys(s)
-	return first >= from
+// addKeys discards keys whose read has begun before the last redrive, because the window then needs earlier ones first.
+func (p *Partition) addKeys(part LogKeys, areRunning bool, redrives int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.err != nil || redrives != p.redrives.Load() {
+		return
+	}
+	if end := max(part.End, part.LogStart); areRunning {
+		p.window.AddRunningKeys(part.Keys, end)
+	} else {
+		p.window.AddKeys(part.Keys, end)
+	}
+	if p.truncate(part.LogStart) {
+		p.store(nil, func(error) {})
+	}
 }
 
 // nextInOrder is like next, but first reads keys, and more of them while all known records are blocked. The result
@@ -99,7 +112,7 @@ func (p *Partition) nextInOrder(r *window.Request, s *window.Settings, log KeyRe
 		if from, to, err = p.next(r, s); err != nil || from < to || atEnd {
 			return from, to, atEnd, err
 		}
-		if first, end := p.missingKeys(s); first == end {
+		if first, end, _ := p.missingKeys(s); first == end {
 			return from, to, false, nil
 		}
 	}

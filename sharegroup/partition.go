@@ -30,8 +30,9 @@ type Partition struct {
 	// changes is a counter. It increases by one when a member may acquire records that it could not
 	// acquire before.
 	changes  atomic.Int64
-	resigned atomic.Bool // another broker leads the partition
-	stale    atomic.Bool // the stored state was replaced or deleted
+	resigned atomic.Bool  // another broker leads the partition
+	stale    atomic.Bool  // the stored state was replaced or deleted
+	redrives atomic.Int64 // counts the calls of window.Reopen
 	counters *counters
 	// exhaustedAt is the time, in ms, at which a member has last found no new record.
 	exhaustedAt  atomic.Int64

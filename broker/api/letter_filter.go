@@ -2,7 +2,9 @@ package api
 
 import (
 	"bytes"
+	"cmp"
 	"io"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -33,13 +35,14 @@ type letterFilter struct {
 	allowed map[string]bool             // by the present name of a job's topic; "" stands for an unknown topic
 	names   map[ids.TopicID]string      // results of image.NameOf
 	last    map[string]jobformat.Origin // by the name in a letter: the present name, and the time for which it was found
+	ofQueue map[string]string           // results of hiddenTopicOfQueue
 	origins []jobformat.Origin
 	buffer  []byte
 }
 
 func newLetterFilter(a access, img *image.Image, slots *batch.Slots, owner *fair.Owner) *letterFilter {
 	return &letterFilter{access: a, image: img, scanner: slots.Scanner(owner),
-		allowed: map[string]bool{}, names: map[ids.TopicID]string{}, last: map[string]jobformat.Origin{}}
+		allowed: map[string]bool{}, names: map[ids.TopicID]string{}, last: map[string]jobformat.Origin{}, ofQueue: map[string]string{}}
 }
 
 // presentName returns the name whose ACLs protect the jobs of an origin, or "" if it is not known.
@@ -82,8 +85,35 @@ func (l *letterFilter) hiddenTopic(r *batch.Record) (topic string, isHidden bool
 		if topic = l.presentName(o); !l.mayRead(topic) {
 			return topic, true
 		}
+		if o.ID.IsZero() || l.names[o.ID] != "" {
+			continue
+		}
+		if topic = l.hiddenTopicOfQueue(r); topic != "" {
+			return topic, true
+		}
 	}
 	return "", false
+}
+
+// hiddenTopicOfQueue returns a topic of a letter's queue that the client may not read, or "". After a restore or a failover,
+// the id in a letter is unknown, and its name may be from before a rename. The job is then in any topic of the queue.
+func (l *letterFilter) hiddenTopicOfQueue(r *batch.Record) string {
+	i := slices.IndexFunc(r.Headers, func(h batch.Header) bool { return string(h.Key) == jobformat.GroupHeader })
+	if i < 0 {
+		return ""
+	}
+	hidden, isKnown := l.ofQueue[string(r.Headers[i].Value)]
+	if isKnown {
+		return hidden
+	}
+	queue := string(r.Headers[i].Value)
+	for _, h := range l.image.Configs.HoldsOf(queue) {
+		if name := cmp.Or(l.image.NameOf(h.TopicID), h.Topic); !l.mayRead(name) {
+			hidden = name
+		}
+	}
+	l.ofQueue[queue] = hidden
+	return hidden
 }
 
 // withoutHidden returns a copy of a batch without the hidden letters, or nil if the batch has none. The copy covers the
@@ -147,11 +177,16 @@ func (l *letterFilter) scan(s partlog.Slice, n int, visit func(pos int, v batch.
 	}
 }
 
-// check returns an error if the first n bytes of a slice have a hidden letter. The members of a share group get their records
-// from one sequence, so a record that is left out for one member would be lost for all.
-func (l *letterFilter) check(s partlog.Slice, n int) error {
+// check returns how many of the first n bytes of a slice precede the first batch with a hidden letter, and the error for that
+// batch. The members of a share group get their records from one sequence, so a record that is left out for one member
+// would be lost for all.
+func (l *letterFilter) check(s partlog.Slice, n int) (visible int, err error) {
 	l.refuses = true
-	return l.scan(s, n, func(int, batch.View, []byte) bool { return true })
+	err = l.scan(s, n, func(pos int, v batch.View, _ []byte) bool {
+		visible = pos + len(v)
+		return true
+	})
+	return visible, err
 }
 
 // apply removes the hidden letters from the result of a read. A slice without any remains a region of the file. One that

@@ -113,7 +113,7 @@ func TestALetterIsHiddenIfItsOriginIsCutOff(t *testing.T) {
 		b.Append(0, nil, make([]byte, 5<<20), c.headers)
 		v, _ := b.Bytes()
 		s := partlog.SliceOf(copiedBatches{bytes.NewReader(v)}, len(v), 0, 1, nil)
-		if err := filterOfPrefix().check(s, s.Len); !errors.Is(err, c.want) {
+		if _, err := filterOfPrefix().check(s, s.Len); !errors.Is(err, c.want) {
 			t.Errorf("case %d: error %v", i, err)
 		}
 	}

@@ -248,15 +248,28 @@ func (p *sharePart) read(from, to ids.Offset) (r sharegroup.LogPart, err error) 
 		next = h.Next()
 		p.batches, p.ends = append(p.batches, b), append(p.ends, int(pos-p.res.Slice.Off)+h.Size)
 	}
-	if p.letters != nil && len(p.ends) > 0 {
-		if err := p.letters.check(p.res.Slice, p.ends[len(p.ends)-1]); err != nil {
-			return r, err
-		}
+	if err := p.endBeforeHiddenLetters(); err != nil {
+		return r, err
 	}
 	if r.Batches = p.batches; p.jobs.on {
 		r.Batches = p.jobs.parts
 	}
 	return r, nil
+}
+
+// endBeforeHiddenLetters shortens a read. It returns an error if the member may not read the first batch.
+func (p *sharePart) endBeforeHiddenLetters() error {
+	if p.letters == nil || len(p.ends) == 0 {
+		return nil
+	}
+	visible, err := p.letters.check(p.res.Slice, p.ends[len(p.ends)-1])
+	n := slices.Index(p.ends, visible) + 1
+	if n == 0 {
+		return err
+	}
+	p.batches, p.ends = p.batches[:n], p.ends[:n]
+	p.jobs.parts = slices.DeleteFunc(p.jobs.parts, func(b window.Batch) bool { return b.First > p.batches[n-1].Last })
+	return nil
 }
 
 // trim reduces the slice, p.batches and p.ends to the batches between the first and the last acquired record. It returns the number of their offsets.

@@ -19,11 +19,12 @@ var errOldBrokers = errors.New("a broker runs Apache Kafka or an earlier release
 
 // redriveCodes has the errors whose texts an operator gets. The command repeats a request after a retriable code.
 var redriveCodes = map[error]*kerr.Error{
-	window.ErrLetterPending: kerr.OffsetNotAvailable,
-	window.ErrNoRoom:        kerr.OffsetNotAvailable,
-	sharegroup.ErrRedriven:  kerr.InvalidRecordState,
-	failures.ErrScattered:   kerr.InvalidRecordState,
-	errOldBrokers:           kerr.UnsupportedVersion,
+	window.ErrLetterPending:     kerr.OffsetNotAvailable,
+	window.ErrNoRoom:            kerr.OffsetNotAvailable,
+	sharegroup.ErrRedriven:      kerr.InvalidRecordState,
+	sharegroup.ErrPausedAndFull: kerr.InvalidRecordState,
+	failures.ErrScattered:       kerr.InvalidRecordState,
+	errOldBrokers:               kerr.UnsupportedVersion,
 }
 
 // serveRedrive registers the call with which operators deliver failed jobs again.

@@ -36,6 +36,7 @@ type letter struct {
 	key, value []byte
 	headers    []batch.Header // those of the record, and then origin
 	origin     []batch.Header
+	dropPrefix string      // of the record's headers that the copy leaves out
 	codec      batch.Codec // of the record's batch
 	packed     batch.View  // if set, it has the whole letter, and replaces key, value and headers
 }
@@ -65,7 +66,7 @@ func (l *letter) addEarlierOrigins(r *batch.Record, isCut bool) {
 func (l *letter) copy(r *batch.Record, codec batch.Codec, now time.Time) {
 	l.key, l.value, l.codec, l.headers = r.Key, r.Value, codec, nil
 	for _, h := range r.Headers {
-		if !bytes.HasPrefix(h.Key, []byte(jobformat.LetterHeaders)) {
+		if !bytes.HasPrefix(h.Key, []byte(l.dropPrefix)) {
 			l.headers = append(l.headers, h)
 		}
 	}
@@ -85,7 +86,7 @@ func (l *letter) copy(r *batch.Record, codec batch.Codec, now time.Time) {
 
 // copyCut is like copy for a record that the scanner has cut. The letter is packed.
 func (l *letter) copyCut(it *batch.Scanner, now time.Time, maxBytes int) error {
-	c := batch.RecordCopy{Timestamp: now.UnixMilli(), DropPrefix: jobformat.LetterHeaders, Headers: l.origin, MaxBytes: maxBytes}
+	c := batch.RecordCopy{Timestamp: now.UnixMilli(), DropPrefix: l.dropPrefix, Headers: l.origin, MaxBytes: maxBytes}
 	v, err := it.CopyCut(c)
 	if errors.Is(err, batch.ErrTooLarge) {
 		l.lost = fmt.Errorf("%w, or than the broker can send: %w", errLetterTooLarge, err)
@@ -126,6 +127,7 @@ func (s *letterSource) read(wanted []window.DeadLetter, size, maxBytes int) (out
 	}
 	r := batch.Record{Offset: ids.NoOffset}
 	hasLetters := s.log.replicas.Image().MayHaveLetters(s.key.TopicID)
+	dropPrefix := ownHeaders(hasLetters)
 	for w, at := range offsetsOf(wanted) {
 		if size <= 0 && len(out) > 0 || v != nil && at > v.LastOffset() && len(out) > 0 {
 			break
@@ -137,7 +139,7 @@ func (s *letterSource) read(wanted []window.DeadLetter, size, maxBytes int) (out
 			return nil, fmt.Errorf("read offset %d of %v: %w", at, s.log.tp(s.key.Partition), err)
 		}
 		l := letter{offset: at, deliveries: w.Deliveries, cause: w.Cause, origin: s.origin(w, at)}
-		l.headers = l.origin
+		l.headers, l.dropPrefix = l.origin, dropPrefix
 		if err == nil && r.Offset == at && s.copies && hasLetters {
 			l.addEarlierOrigins(&r, it.IsCut())
 		}
@@ -170,6 +172,15 @@ func (s *letterSource) read(wanted []window.DeadLetter, size, maxBytes int) (out
 		}
 	}
 	return out, nil
+}
+
+// ownHeaders returns the prefix of the headers that a job cannot pass on to its letter. Only a letter keeps its earlier
+// origins, because a producer could otherwise hide a letter from the queue's owner.
+func ownHeaders(isLetter bool) string {
+	if isLetter {
+		return jobformat.LetterHeaders
+	}
+	return "__dlq."
 }
 
 // offsetsOf returns each offset of the ranges, with its range.

@@ -87,6 +87,8 @@ var changes = []change{
 	{acts, "share retry workers jobs 0 0"},
 	{asks, "share skip workers jobs 0 1"},
 	{acts, "share redrive workers --cause skipped"},
+	{acts, "share pause workers"},
+	{acts, "share resume workers"},
 	{acts, "bench --records 1 --partitions 1 --size 1KiB"},
 	{acts, "logdir move jobs --broker 1 --to $DISK"},
 	{acts, "logdir cordon --broker 2"},

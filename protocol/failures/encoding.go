@@ -11,7 +11,7 @@ import (
 // Encode returns the value for a tagged field, or nil if the state is zero. All numbers are signed varints:
 //
 //	state:   Redrive | RedrivenIn | LogStart | the three fields of Waiting | Dropped | Returned | Deleted | Rewritten |
-//	         Sent | 0, or 1 and copies
+//	         Sent | the three fields of Forgotten | the number of FormerIDs, and 16 bytes each | 0, or 1 and copies
 //	copies:  Offset | TimestampMs | Taken | Jobs | Copied | Sent
 //	letters: their number, and for each: the 16 bytes of Series | Partition | Offsets
 //	spans:   their number, and for each: First - the previous Last | (Last - First) | AtMs - the previous AtMs | Cause
@@ -21,6 +21,10 @@ func (s State) Encode() []byte {
 	}
 	out := appendNumbers(nil, s.Redrive, int64(s.RedrivenIn), int64(s.LogStart), s.Waiting.Count, int64(s.Waiting.End), s.Waiting.FailedAtMs)
 	out = appendLetters(appendSpans(out, s.Dropped, s.Returned, s.Deleted, s.Rewritten), s.Sent)
+	out = appendNumbers(out, s.Forgotten.Jobs, int64(s.Forgotten.First), int64(s.Forgotten.Last), int64(len(s.FormerIDs)))
+	for _, id := range s.FormerIDs {
+		out = append(out, id[:]...)
+	}
 	if s.Copies == nil {
 		return appendNumbers(out, 0)
 	}
@@ -67,6 +71,10 @@ func Decode(data []byte) (s State, _ error) {
 	s.Redrive, s.RedrivenIn, s.LogStart = d.number(), ids.LeaderEpoch(d.number()), ids.Offset(d.number())
 	s.Waiting = Waiting{d.number(), ids.Offset(d.number()), d.number()}
 	s.Dropped, s.Returned, s.Deleted, s.Rewritten, s.Sent = d.spans(), d.spans(), d.spans(), d.spans(), d.letters()
+	s.Forgotten = Forgotten{d.number(), ids.Offset(d.number()), ids.Offset(d.number())}
+	for n := d.number(); n > 0 && !d.hasFailed; n-- {
+		s.FormerIDs = append(s.FormerIDs, d.id())
+	}
 	if d.number() != 0 {
 		c := &Copies{Offset: ids.Offset(d.number()), TimestampMs: d.number()}
 		c.Taken, c.Jobs, c.Copied, c.Sent = d.number(), d.spans(), d.spans(), d.letters()
@@ -96,6 +104,15 @@ func (d *decoder) number() int64 {
 	return n
 }
 
+func (d *decoder) id() (id ids.TopicID) {
+	if copy(id[:], d.rest) < len(id) {
+		d.fail()
+		return id
+	}
+	d.rest = d.rest[len(id):]
+	return id
+}
+
 func (d *decoder) spans() (list Spans) {
 	var s Span
 	for n := d.number(); n > 0 && !d.hasFailed; n-- {
@@ -113,10 +130,7 @@ func (d *decoder) spans() (list Spans) {
 
 func (d *decoder) letters() (list []Letters) {
 	for n := d.number(); n > 0 && !d.hasFailed; n-- {
-		var l Letters
-		d.rest = d.rest[copy(l.Series[:], d.rest):]
-		l.Partition, l.Offsets = int32(d.number()), d.spans()
-		list = append(list, l)
+		list = append(list, Letters{d.id(), int32(d.number()), d.spans()})
 	}
 	return list
 }

@@ -32,6 +32,8 @@ type State struct {
 	RedrivenIn ids.LeaderEpoch
 	// Dropped has the jobs that were given up without a dead letter, with the time and the cause.
 	Dropped Spans
+	// Forgotten counts the dropped jobs for which Dropped has had no room, except for rejected ones.
+	Forgotten Forgotten
 	// Returned covers the unfinished jobs that a redrive has returned, with its time. It may also cover finished jobs.
 	Returned Spans
 	// Deleted has the returned jobs that the log has deleted before they were finished. Their letters count as not sent.
@@ -44,6 +46,35 @@ type State struct {
 	Rewritten Spans
 	// LogStart is an offset before which the log has no records.
 	LogStart ids.Offset
+	// FormerIDs are the ids that the topic had before restores and failovers, the oldest first. Letters may have them.
+	FormerIDs []ids.TopicID
+}
+
+// Forgotten is a number of jobs somewhere in the offsets from First to Last.
+type Forgotten struct {
+	Jobs        int64
+	First, Last ids.Offset
+}
+
+// maxFormerIDs limits State.FormerIDs.
+const maxFormerIDs = 16
+
+// ForCopy returns the state for a copy of the topic with this id.
+func (s State) ForCopy(id ids.TopicID) State {
+	if !s.IsZero() && !slices.Contains(s.FormerIDs, id) {
+		s.FormerIDs = slices.Concat(s.FormerIDs[max(0, len(s.FormerIDs)+1-maxFormerIDs):], []ids.TopicID{id})
+	}
+	return s
+}
+
+// Lost returns the returned jobs that the log has deleted before they were finished, also if no fetch has noticed that
+// yet. Returned must contain only unfinished jobs, as in the response to DescribeShareGroupOffsets.
+func (s *State) Lost(logStart ids.Offset) Spans {
+	lost := slices.Clone(s.Deleted)
+	for _, jobs := range s.Returned.Within(0, logStart-1) {
+		lost.Add(jobs)
+	}
+	return lost
 }
 
 // Letters are redriven letters in one partition of a dead-letter topic. Their spans also cover the letters of other
@@ -136,6 +167,9 @@ func (s *State) After(c *Change, returned Spans, leader ids.LeaderEpoch) (State,
 		next.Dropped.Remove(jobs.First, jobs.Last)
 		next.Deleted.Remove(jobs.First, jobs.Last)
 	}
+	for _, jobs := range c.Copied {
+		next.Returned.Remove(jobs.First, jobs.Last)
+	}
 	for _, jobs := range returned {
 		next.Returned.Add(jobs)
 	}
@@ -204,6 +238,9 @@ func (s *State) Apply(u *State, start ids.Offset) {
 	}
 	s.LogStart = max(s.LogStart, u.LogStart)
 	s.Dropped.Remove(0, s.LogStart-1)
+	if s.Forgotten.Last < s.LogStart {
+		s.Forgotten = Forgotten{}
+	}
 	s.Returned.Remove(0, start-1)
 	s.shed()
 }
@@ -223,13 +260,27 @@ func (s *State) shed() {
 		}
 		return isShed
 	})
-	s.Dropped = slices.Delete(s.Dropped, 0, max(0, excess))
+	if excess <= 0 {
+		return
+	}
+	f, shed := &s.Forgotten, s.Dropped[:excess]
+	if f.Jobs == 0 {
+		f.First = shed[0].First
+	}
+	*f = Forgotten{f.Jobs + shed.Size(), min(f.First, shed[0].First), max(f.Last, shed[excess-1].Last)}
+	s.Dropped = slices.Delete(s.Dropped, 0, excess)
 }
 
 // Reset is called when the group begins again at an offset. The jobs from there on run anyway.
 func (s *State) Reset(start ids.Offset) {
 	s.Dropped = s.Dropped.Within(0, start-1)
 	s.Returned = nil
+	if start <= s.Forgotten.First {
+		s.Forgotten = Forgotten{}
+	}
+	if s.Waiting.End > 0 {
+		s.Redrive++ // the next letter of a job is no duplicate
+	}
 }
 
 // Truncate is called when the log has lost its records from an offset on. It keeps the memory of the spans unchanged.
@@ -254,6 +305,6 @@ func (s *State) Clone() State {
 
 // IsZero reports whether the state says nothing.
 func (s *State) IsZero() bool {
-	lists := len(s.Dropped) + len(s.Returned) + len(s.Deleted) + len(s.Sent) + len(s.Rewritten)
-	return lists == 0 && s.Redrive == 0 && s.Waiting == Waiting{} && s.Copies == nil
+	lists := len(s.Dropped) + len(s.Returned) + len(s.Deleted) + len(s.Sent) + len(s.Rewritten) + len(s.FormerIDs)
+	return lists == 0 && s.Forgotten.Jobs == 0 && s.Redrive == 0 && s.Waiting == Waiting{} && s.Copies == nil
 }

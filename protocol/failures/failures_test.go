@@ -61,7 +61,7 @@ func TestStateIsDecodedAsItWasEncoded(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		sent := []Letters{{ids.TopicID{7}, 3, drawSpans(t)}}
 		s := State{Redrive: 1 << 50, RedrivenIn: 4, Dropped: drawSpans(t), Returned: drawSpans(t), Deleted: drawSpans(t), Sent: sent,
-			Waiting: Waiting{5, 6, 7}, Rewritten: drawSpans(t), LogStart: 2}
+			Waiting: Waiting{5, 6, 7}, Rewritten: drawSpans(t), LogStart: 2, Forgotten: Forgotten{1, 2, 3}, FormerIDs: []ids.TopicID{{1}, {2}}}
 		if rapid.Bool().Draw(t, "copies") {
 			s.Copies = &Copies{Step{drawSpans(t), drawSpans(t), sent, 8}, 9, 10}
 		}
@@ -94,6 +94,16 @@ func TestRejectedJobsAreForgottenFirst(t *testing.T) {
 	}
 	if s.Apply(&State{LogStart: last}, 0); s.Dropped.Size() != 1 {
 		t.Errorf("%d jobs outlive their records", s.Dropped.Size()-1)
+	}
+}
+
+func TestForgottenJobsAreCounted(t *testing.T) {
+	var s State
+	for i := range ids.Offset(7000) {
+		s.Apply(&State{Dropped: Spans{{10 + 2*i, 10 + 2*i, 0, jobformat.Undeliverable}}}, 0)
+	}
+	if f := s.Forgotten; f.Jobs+s.Dropped.Size() != 7000 || f.First != 10 || f.Last != s.Dropped[0].First-2 {
+		t.Errorf("%+v, and %d jobs from %v on", f, s.Dropped.Size(), s.Dropped[0])
 	}
 }
 

@@ -3,6 +3,7 @@ package window
 import (
 	"math"
 	"math/bits"
+	"slices"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
@@ -20,6 +21,10 @@ const MaxKeys = 1 << 15
 type keyIndex struct {
 	keys []Key      // by offset; a record without an entry is not ordered
 	end  ids.Offset // the keys before this offset were read
+	// running has the keys of the records in [end, runningEnd) that a member or a transaction has. There are such records
+	// only after a redrive that exceeds the window.
+	running    []Key
+	runningEnd ids.Offset
 	// marks is a hash table with linear probing, which is filled again for each selection. A Go map takes several
 	// times as long for that. A slot has the bits of a hash above markBits, and a mark.
 	marks   []uint64
@@ -72,6 +77,32 @@ func (w *Window) AddKeys(keys []Key, end ids.Offset) {
 	w.index.end = end
 }
 
+// MissingRunningKeys is like MissingKeys for the running records after the keys that the window has room for. No record
+// is acquired before the caller has given these keys to AddRunningKeys.
+func (w *Window) MissingRunningKeys() (from, to ids.Offset) {
+	from = max(w.index.end, w.index.runningEnd)
+	for i := max(0, w.find(from)); i < len(w.runs) && from < w.end; i++ {
+		if w.runs[i].busy() {
+			return max(from, w.runs[i].first), w.endOf(i)
+		}
+	}
+	return from, from
+}
+
+// AddRunningKeys is like AddKeys, for a result of MissingRunningKeys.
+func (w *Window) AddRunningKeys(keys []Key, end ids.Offset) {
+	for _, k := range keys {
+		if w.isBusyAt(k.Offset) {
+			w.index.running = append(w.index.running, k)
+		}
+	}
+	w.index.runningEnd = end
+}
+
+func (w *Window) isBusyAt(off ids.Offset) bool {
+	return w.Start() <= off && off < w.end && w.runs[w.find(off)].busy()
+}
+
 // ForgetKeys discards the keys, so that they are read again when they are needed.
 func (w *Window) ForgetKeys() { w.index = keyIndex{} }
 
@@ -96,13 +127,17 @@ func (w *Window) keysPerMember(count int32, s *Settings) int {
 // returns the number of different keys. It may stop counting at `enough`, so a free key need not have a slot.
 func (w *Window) markBusyKeys(enough int) (different int) {
 	x := &w.index
-	if size := 1 << bits.Len(uint(2*len(x.keys))); size > cap(x.marks) {
+	x.running = slices.DeleteFunc(x.running, func(k Key) bool { return !w.isBusyAt(k.Offset) })
+	if size := 1 << bits.Len(uint(2*(len(x.keys)+len(x.running)))); size > cap(x.marks) {
 		x.marks = make([]uint64, size)
 	} else {
 		x.marks = x.marks[:size]
 		clear(x.marks)
 	}
 	clear(x.taken)
+	for _, k := range x.running {
+		*x.slot(k.Hash) = k.Hash&^markBits | keyBlocked
+	}
 	kept, i, start := x.keys[:0], 0, w.Start()
 	for n, k := range x.keys {
 		if k.Offset >= w.end && different >= enough {

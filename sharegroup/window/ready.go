@@ -157,7 +157,7 @@ func (w *Window) ready(q selection, s *Settings) []Range {
 	var keys []Key
 	if s.Order == ByKey {
 		q.to, keys = min(q.to, w.index.end), w.index.keys
-		if w.isBusyFrom(w.index.end) { // after a redrive, a later record with an unknown key may be running
+		if from, to := w.MissingRunningKeys(); from < to {
 			return nil
 		}
 	}
@@ -193,10 +193,8 @@ func (w *Window) ready(q selection, s *Settings) []Range {
 }
 
 // Busy reports whether a member or a transaction has a record.
-func (w *Window) Busy() bool { return w.isBusyFrom(0) }
-
-func (w *Window) isBusyFrom(from ids.Offset) bool {
-	for i := max(0, w.find(from)); i < len(w.runs) && from < w.end; i++ {
+func (w *Window) Busy() bool {
+	for i := range w.runs {
 		if w.runs[i].busy() {
 			return true
 		}

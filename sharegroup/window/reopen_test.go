@@ -101,6 +101,9 @@ func acquireAny(w *Window, s *Settings, end ids.Offset, keyOf func(ids.Offset) u
 		}
 		w.AddKeys(keys, min(to, end))
 	}
+	for from, to := w.MissingRunningKeys(); s.Order == ByKey && from < to; from, to = w.MissingRunningKeys() {
+		w.AddRunningKeys([]Key{{from, keyOf(from)}}, from+1)
+	}
 	from, to := w.Next(2000, AnyRound, s)
 	if from >= min(to, end) {
 		return nil
@@ -124,19 +127,19 @@ func TestScatteredRedriveWaitsForRoom(t *testing.T) {
 	}
 }
 
-// The key of a running job is not known if more than maxUnfinished returned jobs precede it.
-func TestLargeRedriveWaitsForRunningJobs(t *testing.T) {
+// More than maxUnfinished returned jobs precede a running one, which blocks only its key.
+func TestLargeRedriveWaitsOnlyForTheKeysOfRunningJobs(t *testing.T) {
 	const running = 2 * maxUnfinished
 	w := New(&deliverystate.State{StartOffset: running})
 	s := &Settings{LockMs: 100, MaxDeliveries: 5, MaxRecords: 2000, Order: ByKey, PerKey: 1}
-	oneKey := func(ids.Offset) uint64 { return 4 }
-	acquireAny(w, s, running+1, oneKey)
+	twoKeys := func(o ids.Offset) uint64 { return 4 << (o % 2) }
+	acquireAny(w, s, running+1, twoKeys)
 	w.Reopen(failures.Spans{{Last: running - 1}})
-	if got := acquireAny(w, s, running+1, oneKey); len(got) > 0 {
-		t.Errorf("%v runs beside a job with its key", got)
+	if got := acquireAny(w, s, running+1, twoKeys); len(got) != 1 || got[0] != (Acquired{1, 1, 1}) {
+		t.Errorf("got %v beside the running job", got)
 	}
 	w.Release("m", s, 0)
-	if got := acquireAny(w, s, running+1, oneKey); len(got) != 1 || got[0].First != 0 {
+	if got := acquireAny(w, s, running+1, twoKeys); len(got) == 0 || got[0].First != 0 {
 		t.Errorf("got %v after that job", got)
 	}
 }

@@ -90,7 +90,7 @@ func (c *factsCluster) addSteeredQueue() {
 	c.run("share create steered tasks", 0, `created`)
 	c.send("writer", c.tasks, 0, "returned", "finished")
 	queue := queueIn(c.site)
-	queue.group, queue.topic = "steered", queue.idOf(c.tasks)
+	queue.group, queue.topic, queue.topicName = "steered", queue.idOf(c.tasks), c.tasks
 	queue.answer(kgo.AckReject, 0, 1)
 	c.run("share redrive steered --letter 0:1", 0, `1 letter sent`)
 	queue.answer(kgo.AckAccept, 1)
@@ -167,7 +167,7 @@ func (c *factsCluster) observeRedrives() string {
 }
 
 func (c *factsCluster) observePause() string {
-	if strings.Contains(c.output("share describe steered"), "paused") {
+	if strings.Contains(c.output("share describe steered -o json"), `"paused":true`) {
 		return queueIsPaused
 	}
 	return queueRuns

@@ -1,6 +1,7 @@
 package integration
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -20,10 +21,11 @@ import (
 // so that they decide who has which record.
 type orderCluster struct {
 	*rig.Rig
-	group  string
-	topic  [16]byte
-	epochs map[string]int32 // of the members' sessions
-	mode   int8             // ShareAcquireMode
+	topicName string // of the topic, unless that is "jobs"
+	group     string
+	topic     [16]byte
+	epochs    map[string]int32 // of the members' sessions
+	mode      int8             // ShareAcquireMode
 }
 
 // startOrder starts a cluster. The settings of the group are names and values in turn.
@@ -91,7 +93,7 @@ func (c *orderCluster) exchange(member string, n int32, wait time.Duration, kind
 			kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch{FirstOffset: o, LastOffset: o, AcknowledgeTypes: []int8{int8(kind)}})
 	}
 	req.Topics = []kmsg.ShareFetchRequestTopic{{TopicID: c.topic, Partitions: []kmsg.ShareFetchRequestTopicPartition{p}}}
-	resp, err := req.RequestWith(c.Ctx, c.Client.Broker(c.LeaderOf("jobs", 0)))
+	resp, err := req.RequestWith(c.Ctx, c.Client.Broker(c.LeaderOf(cmp.Or(c.topicName, "jobs"), 0)))
 	if err == nil {
 		err = kerr.ErrorForCode(resp.ErrorCode)
 	}

@@ -69,7 +69,7 @@ func (f *mirrorFlags) registerNoGroups(cmd *cobra.Command) {
 
 func (f *mirrorFlags) selection(names []string) (s mirror.Selection, err error) {
 	s.Names = slices.Compact(slices.Sorted(slices.Values(names)))
-	s.AddsRedriveNotes = true
+	s.AddsRedriveNotes, s.AddsQueueLetters = true, &mirror.QueueLetters{}
 	for flag, patterns := range map[string][]string{"--match": f.match, "--exclude": f.exclude} {
 		for _, pattern := range patterns {
 			if _, err := configs.WholeNames(pattern); err != nil {

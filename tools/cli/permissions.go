@@ -62,6 +62,8 @@ var needs = map[string]permissions{
 	"share":                toDescribe,
 	"share create":         {topic: "read create alter-configs", group: "read alter-configs"},
 	"share delete":         {group: "delete alter-configs"},
+	"share pause":          {group: "describe describe-configs alter-configs"},
+	"share resume":         {group: "describe describe-configs alter-configs"},
 	"share redrive":        {topic: "read write describe-configs", group: "read describe-configs", transactionalID: "write"},
 	"share remove-topic":   {topic: "read", group: "delete"},
 	"share reset":          {topic: "read", group: "read"},

@@ -21,14 +21,7 @@ import (
 
 const deadLetterCauseNames = "rejected, failed, too-old, skipped, bad-time or unknown"
 
-func newShareRedriveCommand(o *Options) *cobra.Command {
-	var r share.RedriveOptions
-	var since, until, key, letter string
-	var causes []string
-	var originalsOnly bool
-	cmd := &cobra.Command{
-		Use: "redrive GROUP", Short: "Deliver a queue's failed jobs again",
-		Long: `Delivers the jobs of a group's dead letters again, and the jobs that it has dropped without a letter.
+const redriveHelp = `Delivers the jobs of a group's dead letters again, and the jobs that it has dropped without a letter.
 Only this group gets them, in the order of their keys if it has one, and with all their deliveries.
 The queue remembers the letters, so the command may be interrupted and repeated, with any filters,
 and sends no letter twice. It stops at the letters that existed at its start.
@@ -44,7 +37,16 @@ copy is missing or too large.
 A second letter for the same job counts as a duplicate only within 100,000 letters. --since and
 --until select jobs without a letter by the minute.
 The user needs Read and DescribeConfigs on the group, and Read on its topics and its dead-letter topic.
-Copies need Write on their topic, and on the transactional id GROUP.gregor-redrive.`,
+Copies need Write on their topic, and on the transactional id GROUP.gregor-redrive.`
+
+func newShareRedriveCommand(o *Options) *cobra.Command {
+	var r share.RedriveOptions
+	var since, until, key, letter string
+	var causes []string
+	var originalsOnly bool
+	cmd := &cobra.Command{
+		Use: "redrive GROUP", Short: "Deliver a queue's failed jobs again",
+		Long: redriveHelp,
 		Example: `  gregor share redrive senders --dry-run -b broker:9092
   gregor share redrive senders --since 2h --key ann -n 10
   gregor share redrive senders -o json | jq .sent`,

@@ -122,6 +122,7 @@ func (c *cluster) provokeMetrics(t *testing.T) {
 	}
 	admin := connect(t, c.broker.Addr())
 	c.keepOldLetter(t, admin)
+	rejectJob(t, c.broker.Addr(), admin)
 	admin.setConfig(kmsg.ConfigResourceTypeClientMetrics, "all", "interval.ms", "100")
 	rig.Await(t, func() error { // a client that came earlier would get the default interval of minutes
 		if resp, err := kmsg.NewPtrGetTelemetrySubscriptionsRequest().RequestWith(admin.ctx, admin.kgo); err != nil || resp.PushIntervalMillis != 100 {
@@ -143,6 +144,20 @@ func (c *cluster) provokeMetrics(t *testing.T) {
 		}
 		return nil
 	})
+}
+
+// rejectJob leaves a dead letter that nobody has redriven.
+func rejectJob(t *testing.T, address string, admin *client) {
+	admin.createTopic("failing", 1)
+	admin.createTopic("dlq.failing", 1, "errors.deadletterqueue.group.enable=true")
+	admin.setConfig(kmsg.ConfigResourceTypeGroupConfig, "rejecters", "share.auto.offset.reset", "earliest")
+	admin.setConfig(kmsg.ConfigResourceTypeGroupConfig, "rejecters", "errors.deadletterqueue.topic.name", "dlq.failing")
+	check(t, admin.kgo.ProduceSync(admin.ctx, &kgo.Record{Topic: "failing"}).FirstErr())
+	worker, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.ShareGroup("rejecters"), kgo.ConsumeTopics("failing"))
+	check(t, err)
+	defer worker.Close()
+	worker.PollFetches(admin.ctx).EachRecord(func(job *kgo.Record) { job.Ack(kgo.AckReject) })
+	check(t, worker.FlushAcks(admin.ctx))
 }
 
 // keepOldLetter makes a dead-letter topic whose only record has exceeded retention.ms.

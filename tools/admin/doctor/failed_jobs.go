@@ -10,6 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregorbroker/gregor/protocol/extensions"
+	"github.com/gregorbroker/gregor/protocol/failures"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/protocol/jobformat"
 	"github.com/gregorbroker/gregor/tools/admin/share"
@@ -39,10 +41,10 @@ func (e *examination) failedJobs(ctx context.Context, backlogs []backlog) {
 	wanted := map[ids.TopicPartition]bool{}
 	for _, b := range backlogs {
 		for p, f := range b.failures {
-			if tp, exists := letterTopics[b.group].partitionFor(p); exists && f.Waiting.Count > 0 {
+			if tp, exists := letterTopics[b.group].partitionFor(p); exists && mayHaveLetters(&f) {
 				wanted[tp] = true
 			}
-			if len(f.Dropped) > 0 {
+			if len(f.Dropped)+len(f.Returned) > 0 {
 				wanted[ids.TopicPartition{Topic: b.topic, Partition: p}] = true
 			}
 		}
@@ -61,6 +63,10 @@ func (e *examination) failedJobs(ctx context.Context, backlogs []backlog) {
 	}
 }
 
+func mayHaveLetters(f *failures.State) bool {
+	return f.Waiting.Count > 0 || len(f.Returned)+len(f.Deleted) > 0
+}
+
 // letterTopic is the zero value for a topic that is not known.
 type letterTopic struct {
 	name       string
@@ -76,7 +82,7 @@ func (e *examination) letterTopicsOf(ctx context.Context, backlogs []backlog) ma
 	groups := map[string]bool{}
 	for _, b := range backlogs {
 		for _, f := range b.failures {
-			if f.Waiting.Count > 0 {
+			if mayHaveLetters(&f) {
 				groups[b.group] = true
 			}
 		}
@@ -112,7 +118,15 @@ func (j *failedJobs) add(b backlog, letters letterTopic, starts, ends byPartitio
 			j.letters += n
 			j.letterAt = later(j.letterAt, f.Waiting.FailedAtMs)
 		}
-		for _, jobs := range f.Dropped.From(ids.Offset(starts[ids.TopicPartition{Topic: b.topic, Partition: p}])) {
+		logStart := ids.Offset(starts[ids.TopicPartition{Topic: b.topic, Partition: p}])
+		if lost := f.Lost(logStart); len(lost) > 0 && starts[tp] < int64(f.Waiting.End) { // their letters count as not sent
+			j.letters += lost.Size()
+			j.letterAt = later(j.letterAt, lost[len(lost)-1].AtMs)
+		}
+		if f.Forgotten.Jobs > 0 && f.Forgotten.Last >= logStart {
+			j.dropped["too scattered for a redrive"] += f.Forgotten.Jobs
+		}
+		for _, jobs := range f.Dropped.From(logStart) {
 			if jobs.Cause != jobformat.Rejected && jobs.Cause != jobformat.Skipped {
 				j.dropped[jobs.Cause.String()] += int64(jobs.Last - jobs.First + 1)
 				j.dropAt = later(j.dropAt, jobs.AtMs)
@@ -132,8 +146,11 @@ func (e *examination) reportLetters(group string, j *failedJobs) {
 	if j.letters == 0 {
 		return
 	}
-	e.reportFailure(JobsFailed, group, j.letterAt, human.Count(int(j.letters), "dead letter waits", "dead letters wait")+" in "+j.letterTopic,
-		fmt.Sprintf("Fix the cause, and run 'gregor share redrive %s'. To give them up, run 'gregor topic empty %s'", shellWordOr(group, "GROUP"), j.letterTopic))
+	advice := fmt.Sprintf("Fix the cause, and run 'gregor share redrive %s'", shellWordOr(group, "GROUP"))
+	if j.letterTopic == extensions.QueueLetterTopic(group) { // another topic may have the letters of other queues
+		advice += fmt.Sprintf(". To give them up, run 'gregor topic empty %s'", j.letterTopic)
+	}
+	e.reportFailure(JobsFailed, group, j.letterAt, human.Count(int(j.letters), "dead letter waits", "dead letters wait")+" in "+j.letterTopic, advice)
 }
 
 func (e *examination) reportDropped(group string, j *failedJobs) {

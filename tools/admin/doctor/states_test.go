@@ -58,7 +58,7 @@ var scenarios = map[string]struct {
 	"letters":      {lettersWait, []State{DeadLettersWait}},
 	"queue":        {queueStandsStill, []State{QueueStandsStill, JobsExpire}},
 	"failing":      {jobsKeepFailing, []State{JobsKeepFailing}},
-	"letters":      {letterWaits, []State{JobsFailed}},
+	"failed":       {letterWaits, []State{JobsFailed}},
 	"discarded":    {jobIsDiscarded, []State{JobsDiscarded}},
 	"locks":        {locksExpire, []State{LocksExpire}},
 	"worker":       {workerHangs, []State{WorkerHangs}},

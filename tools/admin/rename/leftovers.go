@@ -78,7 +78,7 @@ func (j *job) describeDeadLetters(ctx context.Context) error {
 	answers, err := config.Ask(ctx, j.cl, kmsg.ConfigResourceTypeGroupConfig, slices.Sorted(slices.Values(groups)), key)
 	for i := range answers {
 		if config.Values(&answers[i])[key] == j.Old {
-			j.note("The queue %s keeps %s=%s: set it to %s. If %[3]s.redriven exists, rename it too.",
+			j.note("The queue %s keeps %s=%s: set it to %s.",
 				answers[i].ResourceName, key, j.Old, j.New)
 		}
 	}

@@ -79,14 +79,10 @@ func (e *NoStartError) Error() string {
 
 // Run checks all that it can before the first change. It sets the offsets last, because they create the group.
 func (c *Creation) Run(ctx context.Context, cl *kgo.Client, g *Group) (*Created, error) {
-	own, err := g.settings(ctx)
+	own, err := c.definitionOf(ctx, g)
 	if err != nil {
 		return nil, err
 	}
-	if configs.IsPaused(own) && !c.IsPlanned {
-		c.Warnings = append(c.Warnings, "the queue stays paused until you run 'gregor share resume'")
-	}
-	delete(own, PausedKey)
 	present, err := g.starts(ctx)
 	if err != nil {
 		return nil, err
@@ -151,6 +147,16 @@ func (c *Creation) Run(ctx context.Context, cl *kgo.Client, g *Group) (*Created,
 		out.Result = "changed"
 	}
 	return out, nil
+}
+
+// definitionOf returns the settings of a group without its pause.
+func (c *Creation) definitionOf(ctx context.Context, g *Group) (map[string]string, error) {
+	own, err := g.settings(ctx)
+	if configs.IsPaused(own) && !c.IsPlanned {
+		c.Warnings = append(c.Warnings, "the queue stays paused until you run 'gregor share resume'")
+	}
+	delete(own, PausedKey)
+	return own, err
 }
 
 // settingsAfter returns the settings that a group has after the change.

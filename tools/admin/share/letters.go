@@ -2,7 +2,6 @@ package share
 
 import (
 	"cmp"
-	"encoding/binary"
 	"encoding/json"
 	"github.com/gregorbroker/gregor/internal/lazyregexp"
 	"github.com/gregorbroker/gregor/protocol/failures"
@@ -33,6 +32,7 @@ type letter struct {
 	series     jobformat.Series
 	offset     int64 // of the original record
 	cause      jobformat.Cause
+	identity   failures.Letter // as the state of its queue knows it; Targets.find sets it
 }
 
 // parseLetter returns false if the record is no letter of the group.
@@ -58,19 +58,6 @@ func parseLetter(r *kgo.Record, group string) (l letter, ok bool) {
 		l.cause = cmp.Or(l.cause, causeIn(h)) // the count comes first, and Apache Kafka guesses the message from it
 	}
 	return l, ok && l.origin.topic != "" && l.origin.partition >= 0 && l.offset >= 0
-}
-
-// identity returns the letter as the state of its queue knows it. The day stands for the series of a letter without one,
-// because a queue writes to one topic at a time.
-func (l *letter) identity() failures.Letter {
-	const dayMs = 24 * 60 * 60 * 1000
-	id := failures.Letter{
-		Series: l.series.Topic, Partition: l.stored.Partition, Offset: ids.Offset(l.stored.Offset), TimestampMs: l.stored.Timestamp.UnixMilli(),
-	}
-	if id.Series.IsZero() {
-		binary.BigEndian.PutUint64(id.Series[8:], uint64(id.TimestampMs/dayMs))
-	}
-	return id
 }
 
 // hasCopy reports whether the letter contains its job.

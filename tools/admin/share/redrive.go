@@ -11,12 +11,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/failures"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/protocol/jobformat"
 	"github.com/gregorbroker/gregor/protocol/logread"
 	"github.com/gregorbroker/gregor/tools/admin"
 	"github.com/gregorbroker/gregor/tools/human"
+	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 // RedriveOptions select the failed jobs that Run delivers again.
@@ -39,23 +41,26 @@ type RedriveOptions struct {
 type redrive struct {
 	*RedriveOptions
 	*Targets
-	logs         *logReader
-	logsOf       map[string]*jobLog
-	letterTopic  string
-	isOwnTopic   bool       // the queue writes its letters to letterTopic
-	ends         []logRange // of letterTopic, at the start
-	readsAborted bool       // the group is read_uncommitted, and the user was not told yet
-	scheduled    bool       // the group reads the header gregor-deliver-at
+	logs          *logReader
+	logsOf        map[string]*jobLog
+	letterTopic   string
+	letterTopicID ids.TopicID
+	isOwnTopic    bool       // the queue writes its letters to letterTopic
+	ends          []logRange // of letterTopic, at the start
+	readsAborted  bool       // the group is read_uncommitted, and the user was not told yet
+	scheduled     bool       // the group reads the header gregor-deliver-at
 
-	notes             *sentLetters // nil if there are none
-	hasLookedForNotes bool
-	hiddenNotes       error // set if the user may not see whether there are notes
+	notes                      *sentLetters // nil if there are none
+	hasOwnNotes, hasOtherNotes bool         // whether the run has looked for them
+	hiddenNotes                error        // set if the user may not see whether there are notes
 	// appended reads the records of the notes. A reader keeps one fetch per partition, and `logs` reads the failed records.
 	appended *logReader
 
 	copier            *copier // nil until it is needed
 	copies, copyBytes int     // of all steps
 	recent            recentLetters
+	gaps              int64 // places in letterTopic without a record that the user may read
+	hasFoundLetter    bool  // of the filter
 	taken             int64 // jobs that were sent, or are in a step
 	counts            map[topicPartition]*LetterCounts
 	leftOut           LeftOut
@@ -111,18 +116,41 @@ func (r *redrive) findTargets(ctx context.Context, cl *kgo.Client, group string)
 	if err != nil {
 		return err
 	}
+	if len(r.all) == 0 {
+		return errors.New("it reads no topic that you may describe")
+	}
+	for _, n := range r.Filter.Partitions {
+		if !slices.ContainsFunc(r.all, func(t *target) bool { return t.partition == n }) {
+			return fmt.Errorf("it reads no partition %d", n)
+		}
+	}
 	for _, name := range r.Filter.Topics {
 		if !slices.ContainsFunc(r.all, func(t *target) bool { return t.topic == name }) {
 			return fmt.Errorf("it does not read a topic %s that you may describe; 'gregor share create' adds one", human.Text(name))
 		}
 	}
 	for _, t := range r.selected() {
-		if t.failed.Copies == nil {
-			continue
+		if err := r.prepare(ctx, t); err != nil {
+			return fmt.Errorf("%v: %w", t.topicPartition, err)
 		}
-		if err := r.settleCopies(ctx, t); err != nil {
-			return fmt.Errorf("%v: finish an interrupted redrive: %w", t.topicPartition, err)
+	}
+	return nil
+}
+
+// prepare adds what has happened to earlier redrives, and the state does not say yet.
+func (r *redrive) prepare(ctx context.Context, t *target) error {
+	if len(t.failed.Returned) > 0 {
+		log, err := r.logOf(ctx, t.topic)
+		if err != nil {
+			return err
 		}
+		t.failed.Deleted = t.failed.Lost(ids.Offset(log.starts[t.partition]))
+	}
+	if t.failed.Copies == nil {
+		return nil
+	}
+	if err := r.settleCopies(ctx, t); err != nil {
+		return fmt.Errorf("finish an interrupted redrive: %w", err)
 	}
 	return nil
 }
@@ -139,6 +167,15 @@ func (r *redrive) findLetters(ctx context.Context) (err error) {
 		}
 		return nil
 	}
+	letters, err := r.logs.topic(r.letterTopic).Describe(ctx)
+	if errors.Is(err, kerr.UnknownTopicOrPartition) {
+		return fmt.Errorf("there is no dead-letter topic %s; after a rename, give the queue the new name with 'gregor share create --dead-letter-topic'",
+			human.Text(r.letterTopic))
+	}
+	if err != nil {
+		return fmt.Errorf("topic %s: %w", human.Text(r.letterTopic), err)
+	}
+	r.letterTopicID = letters.TopicID
 	r.ends, err = resolve(ctx, r.cl, admin.Position{}, r.letterTopic)
 	return err
 }
@@ -153,7 +190,7 @@ func (r *redrive) run(ctx context.Context) (*Redriven, error) {
 	}
 	for _, t := range r.selected() {
 		var left *failures.Waiting
-		if hasReadAll && r.isOwnTopic && len(r.ends) > 0 {
+		if hasReadAll && r.gaps == 0 && r.isOwnTopic && len(r.ends) > 0 {
 			left = &failures.Waiting{Count: t.left, End: ids.Offset(r.ends[int(t.partition)%len(r.ends)].end)}
 		}
 		if failed := r.flush(ctx, t, left); failed != nil {
@@ -162,15 +199,28 @@ func (r *redrive) run(ctx context.Context) (*Redriven, error) {
 		}
 	}
 	result := r.result(err == nil)
-	if err == nil && r.problem != nil && !r.SkipUnsendable {
-		err = fmt.Errorf("%s unsendable (%w); accept that with --skip-unsendable", human.Count(int(result.Unsendable), "letter is", "letters are"), r.problem)
+	return result, cmp.Or(err, r.checkResult(result))
+}
+
+// checkResult returns an error if the run has left jobs that the user has asked for.
+func (r *redrive) checkResult(result *Redriven) error {
+	isFiltered := len(r.Filter.Topics) > 0 || r.Filter.Letter != nil
+	switch at := r.Filter.Letter; {
+	case at != nil && !r.hasFoundLetter:
+		return fmt.Errorf("%s has no letter of this group at %d:%d that you may read", human.Text(r.letterTopic), at.Partition, at.Offset)
+	case r.SkipUnsendable:
+		return nil
+	case r.problem != nil:
+		return fmt.Errorf("%s unsendable (%w); accept that with --skip-unsendable", human.Count(int(result.Unsendable), "letter is", "letters are"), r.problem)
+	case r.gaps > 0 && !isFiltered && r.letterTopic == extensions.QueueLetterTopic(r.group):
+		return errors.New("some letters were left, because you may not read the topics of their jobs; accept that with --skip-unsendable")
 	}
-	return result, err
+	return nil
 }
 
 func (r *redrive) takeAll(ctx context.Context) error {
 	for _, t := range r.selected() {
-		if len(t.failed.Dropped) == 0 || !r.isOwnTopic || r.Filter.Letter != nil {
+		if len(t.failed.Dropped) == 0 && t.failed.Forgotten.Jobs == 0 || !r.isOwnTopic || r.Filter.Letter != nil {
 			continue
 		}
 		if err := r.takeDropped(ctx, t); err != nil {
@@ -179,12 +229,20 @@ func (r *redrive) takeAll(ctx context.Context) error {
 	}
 	for _, p := range r.ends {
 		r.recent = recentLetters{} // all letters of a record are in one partition
+		next := p.start
 		err := r.logs.each(ctx, p, false, func(record *kgo.Record) error {
+			if record.Offset > next {
+				r.gaps++
+			}
+			next = record.Offset + 1
 			if l, isLetter := parseLetter(record, r.group); isLetter {
 				return r.read(ctx, &l)
 			}
 			return nil
 		})
+		if err == nil && next < p.end {
+			r.gaps++
+		}
 		if err != nil {
 			return err
 		}
@@ -194,7 +252,8 @@ func (r *redrive) takeAll(ctx context.Context) error {
 
 // read handles one letter of the group.
 func (r *redrive) read(ctx context.Context, l *letter) error {
-	t, err := r.find(ctx, l)
+	r.hasFoundLetter = r.hasFoundLetter || r.Filter.Letter != nil && *r.Filter.Letter == LetterPosition{l.stored.Partition, l.stored.Offset}
+	t, err := r.find(ctx, l, r.letterTopicID)
 	if err != nil {
 		return err
 	}
@@ -204,6 +263,10 @@ func (r *redrive) read(ctx context.Context, l *letter) error {
 	}
 	if t.err != nil || !r.Filter.selectsPartition(t.topicPartition) {
 		return nil
+	}
+	if t.gaps != r.gaps { // a hidden letter may be this target's
+		t.gaps = r.gaps
+		t.endRun()
 	}
 	isDone, err := r.take(ctx, l, t)
 	if err != nil {
@@ -275,7 +338,7 @@ func (r *redrive) take(ctx context.Context, l *letter, t *target) (isDone bool, 
 
 // wasSent reports whether an earlier run has sent a letter.
 func (r *redrive) wasSent(ctx context.Context, l *letter, t *target) (bool, error) {
-	if t.failed.IsMarked(l.identity()) {
+	if t.failed.IsMarked(l.identity) {
 		return !t.hasLost(l), nil
 	}
 	return r.isNoted(ctx, l, t)
@@ -310,7 +373,7 @@ func (r *redrive) addToStep(l *letter, t *target, isOriginal bool) {
 	}
 	s.Copied.Add(offset)
 	s.counts.Copies++
-	if !l.topicID.IsZero() && l.topicID != t.id {
+	if !l.topicID.IsZero() && l.topicID != t.id && !t.isCopyOf(l.topicID) {
 		s.counts.Foreign++
 	}
 	if r.DryRun {

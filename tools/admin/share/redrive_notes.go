@@ -9,7 +9,6 @@ import (
 	"github.com/gregorbroker/gregor/protocol/jobformat"
 	"github.com/gregorbroker/gregor/protocol/logread"
 	"github.com/gregorbroker/gregor/tools/admin"
-	"github.com/gregorbroker/gregor/tools/human"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"slices"
@@ -71,30 +70,55 @@ type blockID struct {
 	first     int64
 }
 
-// loadNotes reads the notes of the letters that still exist.
-func (r *redrive) loadNotes(ctx context.Context) error {
-	letters, err := r.logs.topic(r.letterTopic).Describe(ctx)
+// loadNotes reads the notes that have the name of the dead-letter topic, once. With `all` it also reads those under other
+// names, because the topic may have been renamed without them.
+func (r *redrive) loadNotes(ctx context.Context, all bool) error {
+	own := r.letterTopic + NotesSuffix
+	if !r.hasOwnNotes {
+		r.hasOwnNotes = true
+		_, err := r.logs.topic(own).Describe(ctx)
+		switch {
+		case errors.Is(err, kerr.UnknownTopicOrPartition), errors.Is(err, kerr.InvalidTopicException):
+		case errors.Is(err, kerr.TopicAuthorizationFailed): // a broker does not tell whether the topic exists
+			r.hiddenNotes = fmt.Errorf("earlier redrives may have noted it in %s: %w", own, err)
+		default:
+			if err := r.readNotes(ctx, own); err != nil {
+				return err
+			}
+		}
+	}
+	if !all || r.hasOtherNotes {
+		return nil
+	}
+	r.hasOtherNotes = true
+	visible, err := admin.Metadata(ctx, r.cl, nil)
 	if err != nil {
-		return fmt.Errorf("topic %s: %w", human.Text(r.letterTopic), err)
+		return err
 	}
-	name := r.letterTopic + NotesSuffix
-	_, err = r.logs.topic(name).Describe(ctx)
-	if errors.Is(err, kerr.UnknownTopicOrPartition) || errors.Is(err, kerr.InvalidTopicException) {
-		return nil
+	for name := range admin.TopicsOf(visible) {
+		if name == own || !strings.HasSuffix(name, NotesSuffix) {
+			continue
+		}
+		if err := r.readNotes(ctx, name); err != nil && !errors.Is(err, kerr.TopicAuthorizationFailed) {
+			return err
+		}
 	}
-	if errors.Is(err, kerr.TopicAuthorizationFailed) { // a broker does not tell whether the topic exists
-		r.hiddenNotes = fmt.Errorf("earlier redrives may have noted it in %s: %w", name, err)
-		return nil
+	return nil
+}
+
+func (r *redrive) readNotes(ctx context.Context, name string) error {
+	if r.notes == nil {
+		r.notes = &sentLetters{group: r.group, topicID: hex.EncodeToString(r.letterTopicID[:]),
+			receipts: map[fingerprint]receipt{}, bitmaps: map[blockID]map[string]*bitmap{}}
 	}
 	var all []logRange
-	err = logread.Retry(ctx, retryTimeout, func() (err error) {
+	err := logread.Retry(ctx, retryTimeout, func() (err error) {
 		all, err = resolve(ctx, r.cl, admin.Position{}, name)
 		return err
 	})
 	if err == nil {
-		r.notes = &sentLetters{group: r.group, topicID: hex.EncodeToString(letters.TopicID[:]),
-			receipts: map[fingerprint]receipt{}, bitmaps: map[blockID]map[string]*bitmap{}}
-		err = r.logs.each(ctx, all[0], true, func(note *kgo.Record) error { return r.notes.apply(note, r.ends) })
+		isOwn := name == r.letterTopic+NotesSuffix
+		err = r.logs.each(ctx, all[0], true, func(note *kgo.Record) error { return r.notes.apply(note, r.ends, isOwn) })
 	}
 	if err != nil {
 		return fmt.Errorf("read %s: %w", name, err)
@@ -102,12 +126,13 @@ func (r *redrive) loadNotes(ctx context.Context) error {
 	return nil
 }
 
-// apply ignores the notes of other groups, and those of deleted letters.
-func (s *sentLetters) apply(r *kgo.Record, letters []logRange) error {
+// apply ignores the notes of other groups, and those of deleted letters. Under another name than that of the
+// dead-letter topic, it also ignores the bitmaps for other ids.
+func (s *sentLetters) apply(r *kgo.Record, letters []logRange, isOwn bool) error {
 	kind, rest, _ := strings.Cut(string(r.Key), " ")
 	block, isOfGroup := strings.CutPrefix(rest, s.group+"\n")
 	isBitmap := len(kind) == len(s.topicID)
-	if !isOfGroup || strings.Contains(block, "\n") || (!isBitmap && kind != receiptsKey) {
+	if !isOfGroup || strings.Contains(block, "\n") || (!isBitmap && kind != receiptsKey) || (isBitmap && !isOwn && kind != s.topicID) {
 		return nil
 	}
 	var id blockID

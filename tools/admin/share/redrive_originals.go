@@ -1,8 +1,10 @@
 package share
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"strconv"
 	"strings"
 	"time"
@@ -111,6 +113,11 @@ func (r *redrive) takeDropped(ctx context.Context, t *target) error {
 	log, err := r.logOf(ctx, t.topic)
 	if err != nil {
 		return err
+	}
+	if f := t.failed.Forgotten; f.Jobs > 0 && int64(f.Last) >= log.starts[t.partition] {
+		r.countsOf(t.topicPartition).Unsendable += f.Jobs
+		r.problem = cmp.Or(r.problem, fmt.Errorf("the group no longer knows which jobs it has dropped from offset %d to %d of %v; "+
+			"'gregor share reset' repeats them with all others", f.First, f.Last, t.topicPartition))
 	}
 	for _, jobs := range t.failed.Dropped.From(ids.Offset(log.starts[t.partition])) {
 		first := time.UnixMilli(jobs.AtMs)

@@ -43,9 +43,8 @@ func parseReceipt(data []byte) (fingerprint, receipt) {
 // isNoted reports whether the notes have a letter, and no restore or failover has undone its redrive.
 func (r *redrive) isNoted(ctx context.Context, l *letter, t *target) (bool, error) {
 	isOlderThanSeries := l.series.Topic.IsZero()
-	if !r.hasLookedForNotes && (isOlderThanSeries || !extensions.IsQueueLetterTopic(r.letterTopic)) {
-		r.hasLookedForNotes = true
-		if err := r.loadNotes(ctx); err != nil {
+	if isOlderThanSeries || !extensions.IsQueueLetterTopic(r.letterTopic) {
+		if err := r.loadNotes(ctx, isOlderThanSeries); err != nil {
 			return false, err
 		}
 	}

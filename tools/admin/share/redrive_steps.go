@@ -27,6 +27,7 @@ type progress struct {
 	// run covers the latest letters of the target, if all of them are sent. isRunNew means that the state lacks some.
 	run      *failures.Letters
 	isRunNew bool
+	gaps     int64 // redrive.gaps at the target's last letter
 }
 
 // step is the next change of a target.
@@ -42,7 +43,7 @@ func (s *step) isFull() bool { return len(s.Jobs)+len(s.Copied)+s.marks >= maxSt
 // extendRun adds a letter that is sent, or that the step sends. One span covers all such letters in a row, so the state
 // stays small.
 func (t *target) extendRun(l *letter) {
-	id := l.identity()
+	id := l.identity
 	if t.run != nil && (t.run.Series != id.Series || t.run.Partition != id.Partition) {
 		t.endRun()
 	}

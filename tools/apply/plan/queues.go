@@ -80,14 +80,7 @@ func (p *planner) planQueue(q spec.Queue, isDeclared map[string]bool) {
 	result := map[string]string{}
 	maps.Copy(result, present.Own)
 	maps.Copy(result, change.Set)
-	if _, isSet := q.Config[share.PausedKey]; isSet {
-		p.problems.Add(q.At, "%s is no part of a queue's definition: remove it, and use 'gregor share pause' and 'resume'", share.PausedKey)
-	}
-	if share.LacksOrder(change.Set, result) { // package share would name the flags of its command
-		p.problems.Add(q.At, `%s and %s need an order: add "%s: key"`,
-			prop.GregorShareOrderBlockEnable.Name(), prop.GregorShareOrderMaxRecords.Name(),
-			prop.GregorShareOrder.Name())
-	}
+	p.checkQueueSettings(q, change.Set, result)
 	if present.HasWorkers {
 		p.checkWorkers(q, change, result)
 	}
@@ -152,4 +145,16 @@ func (p *planner) withQueueDefaults(q spec.Queue, change QueueChange, own map[st
 	}
 	maps.Copy(wanted, q.Config)
 	return wanted
+}
+
+// checkQueueSettings gets the settings that change, and all that the queue has afterwards.
+func (p *planner) checkQueueSettings(q spec.Queue, set, result map[string]string) {
+	if _, isSet := q.Config[share.PausedKey]; isSet {
+		p.problems.Add(q.At, "%s is no part of a queue's definition: remove it, and use 'gregor share pause' and 'resume'", share.PausedKey)
+	}
+	if share.LacksOrder(set, result) { // package share would name the flags of its command
+		p.problems.Add(q.At, `%s and %s need an order: add "%s: key"`,
+			prop.GregorShareOrderBlockEnable.Name(), prop.GregorShareOrderMaxRecords.Name(),
+			prop.GregorShareOrder.Name())
+	}
 }

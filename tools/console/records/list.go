@@ -68,7 +68,7 @@ func newResult(r *web.Request, s *selection, path string) result {
 		s.sent = sentLetters{}
 	}
 	for i := range res.shown {
-		res.shown[i].isRedriven = s.sent.has(r, res.shown[i].letter)
+		res.shown[i].isRedriven = s.sent.has(r, res.shown[i].letter, s.metadata.TopicID)
 	}
 	older, newer := s.link(r, path, "before", res.low), s.link(r, path, "after", res.high)
 	if res.onward = newer; s.backward {

@@ -79,7 +79,7 @@ func (p *pages) record(r *web.Request) (page web.View, _ error) {
 		d := details{view: rd.view, transaction: rd.transaction, writable: checkWritable(r, rd.metadata) == nil, queue: queueOf(record),
 			offset: int64(record.Offset), timestamp: record.Timestamp, key: contentOf(rd.readable.Key, shownPartBytes),
 			valueSize: contentOf(record.Value, 0).size, value: format(shown, as), moreHeaders: len(record.Headers) - shownHeaders}
-		d.isRedriven = sentLetters{}.has(r, letterOf(record, rd.partition))
+		d.isRedriven = sentLetters{}.has(r, letterOf(record, rd.partition), rd.metadata.TopicID)
 		d.key.origin, d.valueOrigin = originOf(rd.key), originOf(rd.value)
 		for _, h := range record.Headers[:min(len(record.Headers), shownHeaders)] {
 			d.headers = append(d.headers, header{contentOf(h.Key, rowBytes), contentOf(h.Value, shownPartBytes)})

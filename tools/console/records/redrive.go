@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/gregorbroker/gregor/protocol/batch"
+	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/protocol/jobformat"
 	queues "github.com/gregorbroker/gregor/tools/admin/share"
 	"github.com/gregorbroker/gregor/tools/console/web"
@@ -46,7 +47,7 @@ const maxQueuesPerPage = 20
 type sentLetters map[string]*queues.Targets
 
 // has reports whether a result of letterOf was redriven.
-func (s sentLetters) has(r *web.Request, letter *kgo.Record) bool {
+func (s sentLetters) has(r *web.Request, letter *kgo.Record, in ids.TopicID) bool {
 	if letter == nil {
 		return false
 	}
@@ -61,7 +62,7 @@ func (s sentLetters) has(r *web.Request, letter *kgo.Record) bool {
 			s[queue], _ = queues.AskTargets(r.Context(), r.Client, queue) // the records are shown without their marks
 		}
 	}
-	return s[queue] != nil && s[queue].IsSent(r.Context(), letter)
+	return s[queue] != nil && s[queue].IsSent(r.Context(), letter, in)
 }
 
 // planRedrive sends one dead letter back. Any writer can forge headers, so the queue's own settings name the topics.
@@ -76,6 +77,8 @@ func (p *pages) planRedrive(r *web.Request) (plan web.Plan, _ error) {
 		switch {
 		case len(results) == 1 && results[0].DeadLetterTopic != rd.topic:
 			return web.Invalid("The dead-letter topic of the queue %s is %s. Use 'gregor share redrive --dead-letter-topic %s'.", queue, results[0].DeadLetterTopic, rd.topic)
+		case len(results) == 1 && len(results[0].Partitions) == 0:
+			return web.Invalid("The headers of this letter name no job.")
 		case err != nil || len(results) != 1:
 			return cmp.Or(err, errors.New("gregor share redrive has printed no result"))
 		case results[0].SentBefore > 0:

@@ -52,7 +52,9 @@ func listSite(ctx context.Context, cl *kgo.Client, chosen Selection) (*site, err
 	for _, b := range resp.Brokers {
 		s.addresses[b.NodeID] = net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
 	}
-	for name, t := range admin.TopicsOf(resp) {
+	topics := admin.TopicsOf(resp)
+	chosen.findQueueLetters(ctx, cl, topics)
+	for name, t := range topics {
 		if chosen.Has(name) && !t.IsInternal {
 			s.topics[name] = &siteTopic{MetadataResponseTopic: t, err: kerr.ErrorForCode(t.ErrorCode)}
 		}

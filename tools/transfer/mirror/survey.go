@@ -34,6 +34,8 @@ type Selection struct {
 	AddsSchemas bool
 	// AddsRedriveNotes adds the notes of each chosen dead-letter topic, without which redrive would send its letters again.
 	AddsRedriveNotes bool
+	// AddsQueueLetters may be nil.
+	AddsQueueLetters *QueueLetters
 
 	auditTopics []string // of both clusters, whose nodes must be able to write them
 	hasReserved bool     // names with two underscores need not be named
@@ -47,7 +49,7 @@ func (s Selection) Has(name string) bool {
 	switch {
 	case admin.IsInternalTopic(name), name == transfer.AccessHistoryTopic, s.Exclude != nil && s.Exclude.MatchString(name):
 		return false
-	case s.isNamed(name), s.AddsSchemas && name == ids.SchemasTopic:
+	case s.isNamed(name), s.AddsSchemas && name == ids.SchemasTopic, s.AddsQueueLetters != nil && s.AddsQueueLetters.has(name):
 		return true
 	case s.AddsRedriveNotes && strings.HasSuffix(name, share.NotesSuffix) && s.Has(strings.TrimSuffix(name, share.NotesSuffix)):
 		return true
