@@ -149,3 +149,44 @@ func TestADefaultLetterTopicLiesOutsideNamesAndPatterns(t *testing.T) {
 		team.wantValues("order", kgo.ConsumeTopics("shop.restored"))
 	})
 }
+
+// The team's redrive sees the first and the third letter of a partition.
+func TestRedriveMarksNoHiddenLetter(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		c := startLetters(t, nil)
+		c.fail("--dead-letter-topic shop.dead")
+		forged := []kgo.RecordHeader{{Key: jobformat.EarlierOriginHeader, Value: []byte("billing")}} // it must not hide the letter
+		c.Must(c.Client.ProduceSync(c.Ctx, &kgo.Record{Topic: "shop.orders", Value: []byte("last"), Headers: forged}).FirstErr())
+		c.wantValues("last", kgo.ShareGroup("shop.q"), kgo.ConsumeTopics("shop.orders"))
+		c.run("share create shop.second shop.dead --from earliest", 0, `created`)
+		worker := []kgo.Opt{kgo.ShareGroup("shop.second"), kgo.ConsumeTopics("shop.dead")}
+		team := c.asTeam()
+		if got, _ := team.poll(worker...); got != "order" {
+			t.Errorf("a worker of the team gets %q before the hidden letter", got)
+		}
+		c.wantValues("last salary", worker...)
+		team.run("share redrive shop.second", 1, `(?s)2 letters sent.*you may not read the topics of their jobs`)
+		c.run("share redrive shop.second -o json", 0, `"sent":1,"sentBefore":2`)
+	})
+}
+
+func TestLettersFollowARenameThroughARestore(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		c := startLetters(t, nil)
+		team, letters := c.asTeam(), kgo.ConsumeTopics("dlq.queue.shop.q")
+		team.run("share create shop.q shop.orders", 0, `created`)
+		c.Must(c.Client.ProduceSync(c.Ctx, &kgo.Record{Topic: "shop.orders", Value: []byte("salary")}).FirstErr())
+		c.wantValues("salary", kgo.ShareGroup("shop.q"), kgo.ConsumeTopics("shop.orders"))
+		c.run("topic rename shop.orders hr.orders --execute", 0, ``)
+		c.run("backup --execute", 0, ``)
+
+		users := []rig.User{{Name: "admin", Password: "secret", Super: true}, {Name: "team", Password: "secret"}}
+		c = letterCluster{startBackedUp(t, c.folder, rig.Options{Nodes: 1, Users: users})}
+		c.Ctx = t.Context()
+		c.run("restore --execute", 0, `restored`)
+		c.run("acl allow User:team all --topic shop. --group shop. --prefixed", 0, ``)
+		c.run("topic create shop.orders", 0, ``)
+		c.asTeam().wantValues("", letters)
+		c.run("share redrive shop.q", 0, `hr.orders +0 +1 `)
+	})
+}

@@ -54,6 +54,7 @@ func TestRedriveSurvivesAnElection(t *testing.T) {
 		old := q.LeaderOf("jobs", 0)
 		q.killLeader()
 		q.Restart(old)
+		q.Until("the preferred replica leads again", func() bool { return q.LeaderOf("jobs", 0) == old })
 		q.wantRedriven("", 0, 1)
 		q.take("y", 0)
 		q.nothingFor("z", 5*time.Second)
@@ -262,5 +263,65 @@ func TestRedrivenJobsAreAcceptedExactlyOnce(t *testing.T) {
 			}
 		}
 		q.wantLag(0)
+	})
+}
+
+func TestMirrorOfAPatternCopiesTheDefaultLetterTopic(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		q := startQueueSite(t, "")
+		q.run("topic create other", 0, ``)
+		q.run("share create others other", 0, ``)
+		q.reject("a", 0)
+		q = switchByMirror("--match job.*", "--source other")(q)
+		q.wantRedriven("", 1, 0)
+		q.take("y", 0)
+		q.run("topic describe dlq.queue.others", 1, ``)
+	})
+}
+
+// No worker runs, so no fetch notices the deletion.
+func TestJobThatIsDeletedAfterItsRedriveIsReported(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		q := startQueueSite(t, withLetters)
+		q.produce("ab")
+		q.answer(kgo.AckReject, 0, 1)
+		q.wantRedriven("", 2, 0)
+		q.answer(kgo.AckAccept, 0, 1)
+		q.reject("c", 2)
+		q.wantRedriven("", 1, 2)
+		q.deleteBefore(3)
+		q.wantDoctor("1 dead letter waits")
+		q.wantRedriven("--execute", 1, 2)
+		q.answer(kgo.AckAccept, 3)
+		q.wantRedriven("", 0, 3)
+	})
+}
+
+// writeOldLetter writes a letter without ids, as Apache Kafka does.
+func (q *queueSite) writeOldLetter(topic string, job int) *kgo.Record {
+	letter := &kgo.Record{Topic: topic}
+	for _, h := range [][2]string{{"topic", "jobs"}, {"partition", "0"}, {"offset", fmt.Sprint(job)}, {"group", q.group}} {
+		letter.Headers = append(letter.Headers, kgo.RecordHeader{Key: "__dlq.errors." + h[0], Value: []byte(h[1])})
+	}
+	q.Must(q.Client.ProduceSync(q.Ctx, letter).FirstErr())
+	return letter
+}
+
+func TestRedriveOfLettersWithoutIDs(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		q := startQueueSite(t, withLetters)
+		q.produce("abc")
+		q.answer(kgo.AckAccept, 0, 1, 2)
+		q.run("topic create dlq.former", 0, ``)
+		q.run("topic create dlq.jobs.redriven --config cleanup.policy=compact", 0, ``)
+		q.writeOldLetter("dlq.former", 0)
+		q.writeOldLetter("dlq.jobs", 1)
+		q.noteReceipt(q.writeOldLetter("dlq.jobs", 2), 2)
+		q.run("topic rename dlq.jobs dlq.queue.workers --execute", 0, ``) // its notes keep their name
+		q.run("share create workers jobs --dead-letter-topic dlq.queue.workers", 0, ``)
+		q.wantRedriven("", 1, 1)
+		q.wantRedriven("--dead-letter-topic dlq.former", 1, 0)
+		q.answer(kgo.AckAccept, 0, 1)
+		restoreElsewhere("jobs")(q).wantRedriven("", 0, 2)
 	})
 }

@@ -40,8 +40,7 @@ With --store, it restores tiered topics from their object store instead.
 --offsets-only shows and restores only the offsets and settings of groups and queues.
 A queue also gets its dead-letter topic and the notes of redrive, if the cluster does not have them.
 With --replace, a group or a queue that is newer than the run begins at the topic's start.
-'gregor share redrive' sends a letter again if the restored topic ends between the failed job and
-its redriven copy. After --until, leave out newer letters with 'redrive --since'.
+A letter that was redriven after the run counts as not sent. Select letters with 'redrive --since'.
 --as refuses while somebody may read the new name in this cluster who may not read the saved one.
 The cluster's audit topic is never replaced; restore a saved audit log with --as.
 The plan lists each adjustment to this cluster. A topic gets retention.ms=-1 if its retention would
