@@ -146,7 +146,7 @@ func (c *cluster) provokeMetrics(t *testing.T) {
 	})
 }
 
-// rejectJob leaves a dead letter that nobody has redriven.
+// rejectJob leaves a paused group with a dead letter that nobody has redriven.
 func rejectJob(t *testing.T, address string, admin *client) {
 	admin.createTopic("failing", 1)
 	admin.createTopic("dlq.failing", 1, "errors.deadletterqueue.group.enable=true")
@@ -158,6 +158,7 @@ func rejectJob(t *testing.T, address string, admin *client) {
 	defer worker.Close()
 	worker.PollFetches(admin.ctx).EachRecord(func(job *kgo.Record) { job.Ack(kgo.AckReject) })
 	check(t, worker.FlushAcks(admin.ctx))
+	admin.setConfig(kmsg.ConfigResourceTypeGroupConfig, "rejecters", "gregor.share.paused", "true")
 }
 
 // keepOldLetter makes a dead-letter topic whose only record has exceeded retention.ms.
