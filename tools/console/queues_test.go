@@ -100,7 +100,7 @@ func TestQueueIsCreatedWatchedAndRedriven(t *testing.T) {
 	redrive.submit("key", "w").has("mails 0 1 0 0 0").confirm()
 	redrive.submit().has("mails 0 1 1 0 0").confirm()
 	redrive.submit().has("no letter to send").lacks("Equivalent command")
-	b.await(groupPath("/queue", markup), "Backlog 2")
+	b.await(page, "Backlog 4") // two more
 }
 
 func TestGroupOfWorkersBecomesAQueue(t *testing.T) {

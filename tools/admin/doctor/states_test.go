@@ -458,7 +458,7 @@ func jobIsDiscarded(p *examined) {
 	p.must(p.cl.ProduceSync(p.ctx, job).FirstErr())
 	p.produce(p.cl, "t", 1)
 	p.must(p.client(kgo.ShareGroup("g"), kgo.ConsumeTopics("t")).PollFetches(p.ctx).Err())
-	p.has("without a dead letter (1 bad-time)", JobsDiscarded)
+	p.has(`without a dead letter \(1 bad-time\)`, JobsDiscarded)
 }
 
 func letterWaits(p *examined) {
