@@ -18,6 +18,7 @@ import (
 	"github.com/gregorbroker/gregor/controller/audit"
 	"github.com/gregorbroker/gregor/groupcoord/claims"
 	ext "github.com/gregorbroker/gregor/protocol/extensions"
+	"github.com/gregorbroker/gregor/protocol/failures"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/tests/rig"
 )
@@ -66,6 +67,7 @@ func newCallExamples() callExamples {
 	addExample(all, ext.EndDeletedTransaction, ext.DeletedMarker{ID: ids.TopicID{1}})
 	addExample(all, ext.ListJobs, ext.JobQuery{Group: "g", Topic: "t"})
 	addExample(all, ext.ChangeJob, ext.GroupJobChange{Group: "g", JobChange: ext.JobChange{Topic: "t", Action: ext.SkipJob}})
+	addExample(all, failures.Redrive, failures.Request{Group: "g", Topic: "t"})
 	addExample(all, claims.Call, claims.Request{Op: claims.List})
 	addExample(all, ext.PauseMember, ext.Pause{Member: member})
 	addExample(all, ext.ReportProgress, ext.ProgressReport{Progress: []ext.Progress{{Member: member}}})
