@@ -214,8 +214,8 @@ func TestQueueCountsDiscardedJobsWithoutMembers(t *testing.T) {
 		time.Sleep(time.Minute)
 		c.share("describe workers", "bad-time 2 rejected 1")
 		c.wantMetrics(`gregor_sharegroup_given_up_total{cause="bad-time",partition="0",sharegroup="workers",topic="jobs"} 2`)
-		c.wantDoctor("2 bad-time, 1 rejected")
-		time.Sleep(time.Hour)
+		c.wantDoctor("(2 bad-time)")
+		time.Sleep(25 * time.Hour)
 		c.wantDoctor("")
 	})
 }
