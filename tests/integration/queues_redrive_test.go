@@ -162,6 +162,7 @@ func TestRedriveReturnsTheJobsThatAWorkersGroupHasDropped(t *testing.T) {
 			t.Errorf("%d deliveries, want five for each job", n)
 		}
 		q.restartOnlyNode()
+		time.Sleep(time.Second) // the coordinators load
 		q.wantDoctor("dropped jobs without a dead letter (200 failed)")
 		q.deleteBefore(10)
 		q.run("share redrive workers -n 40", 0, `40 dropped jobs sent`)
@@ -190,6 +191,7 @@ func TestLettersAreReportedUntilTheyAreRedrivenOrDeleted(t *testing.T) {
 		q.produce("b")
 		fail(1)
 		q.restartOnlyNode()
+		time.Sleep(time.Second) // the coordinators load
 		q.wantDoctor("2 dead letters wait in dlq.jobs")
 		q.wantMetrics(gauge + "2")
 		q.wantRedriven("-n 1", 1, 0)
@@ -255,6 +257,7 @@ func TestRedrivenJobsAreAcceptedExactlyOnce(t *testing.T) {
 		q.Must(q.acceptInTransaction(1))
 		q.wantRedriven("", 1, 0)
 		q.restartOnlyNode()
+		time.Sleep(time.Second) // the coordinators load
 		q.take("y", 0)
 		q.Must(q.acceptInTransaction(0))
 		for offset := range int64(2) {
