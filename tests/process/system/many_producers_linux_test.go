@@ -3,6 +3,7 @@ package system
 import (
 	"errors"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -20,7 +21,8 @@ func TestSmallNodeServesADayOfFlink(t *testing.T) {
 	srv, err := node.Run(inCgroup(t, rig.Gregor(t), 128<<20), nil)
 	rig.Must(t, err)
 	t.Cleanup(func() { rig.End(t, srv) })
-	cl := rig.Client(t, srv, kgo.TransactionalID("open"), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	cl := rig.Client(t, srv, kgo.TransactionalID("open"), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.TransactionTimeout(15*time.Minute)) // it must outlast a slow restart
 	adm := kadm.NewClient(cl)
 	rig.Must(t, rig.TopicCreated(adm.CreateTopic(ctx, partitions, 1, nil, "out")))
 	rig.Must(t, cl.BeginTransaction()) // the client waits for the coordinator
