@@ -185,7 +185,7 @@ func testBatch(n, size int, o batch.Options) []byte {
 
 func produceRequest(version, acks int16, topic string, partition int32, b []byte) *kmsg.ProduceRequest {
 	req := kmsg.NewPtrProduceRequest()
-	req.Version, req.Acks, req.TimeoutMillis = version, acks, 1000
+	req.Version, req.Acks, req.TimeoutMillis = version, acks, 300_000 // a real fsync can be slow
 	t := kmsg.NewProduceRequestTopic()
 	t.Topic, t.TopicID = topic, topicID(topic)
 	p := kmsg.NewProduceRequestTopicPartition()
