@@ -19,9 +19,6 @@ import (
 // Before redrives were a part of a queue's state, the command noted the sent letters in a topic. It only reads these
 // notes, and marks their letters in the state.
 
-// NotesSuffix follows the name of a dead-letter topic in the name of its notes.
-const NotesSuffix = jobformat.NotesSuffix
-
 const (
 	// blockOffsets is the number of offsets in one block of sentLetters.
 	blockOffsets = 8192
@@ -73,7 +70,7 @@ type blockID struct {
 // loadNotes reads the notes that have the name of the dead-letter topic, once. With `all` it also reads those under other
 // names, because the topic may have been renamed without them.
 func (r *redrive) loadNotes(ctx context.Context, all bool) error {
-	own := r.letterTopic + NotesSuffix
+	own := r.letterTopic + jobformat.NotesSuffix
 	if !r.hasOwnNotes {
 		r.hasOwnNotes = true
 		_, err := r.logs.topic(own).Describe(ctx)
@@ -96,7 +93,7 @@ func (r *redrive) loadNotes(ctx context.Context, all bool) error {
 		return err
 	}
 	for name := range admin.TopicsOf(visible) {
-		if name == own || !strings.HasSuffix(name, NotesSuffix) {
+		if name == own || !strings.HasSuffix(name, jobformat.NotesSuffix) {
 			continue
 		}
 		if err := r.readNotes(ctx, name); err != nil && !errors.Is(err, kerr.TopicAuthorizationFailed) {
@@ -117,7 +114,7 @@ func (r *redrive) readNotes(ctx context.Context, name string) error {
 		return err
 	})
 	if err == nil {
-		isOwn := name == r.letterTopic+NotesSuffix
+		isOwn := name == r.letterTopic+jobformat.NotesSuffix
 		err = r.logs.each(ctx, all[0], true, func(note *kgo.Record) error { return r.notes.apply(note, r.ends, isOwn) })
 	}
 	if err != nil {

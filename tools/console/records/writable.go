@@ -9,9 +9,9 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/protocol/jobformat"
 	"github.com/gregorbroker/gregor/tools/admin"
 	"github.com/gregorbroker/gregor/tools/admin/config"
-	queues "github.com/gregorbroker/gregor/tools/admin/share"
 	"github.com/gregorbroker/gregor/tools/console/web"
 )
 
@@ -22,7 +22,7 @@ func ownContent(topic string) string {
 		return "the schemas of the registry"
 	case strings.HasPrefix(topic, "__gregor_"):
 		return "the state of a mirror or of another tool of gregor"
-	case strings.HasSuffix(topic, queues.NotesSuffix):
+	case strings.HasSuffix(topic, jobformat.NotesSuffix):
 		return "the list of the dead letters that were sent back"
 	}
 	return admin.InternalContent(topic)

@@ -16,9 +16,9 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/protocol/jobformat"
 	"github.com/gregorbroker/gregor/protocol/logread"
 	"github.com/gregorbroker/gregor/tools/admin"
-	"github.com/gregorbroker/gregor/tools/admin/share"
 	"github.com/gregorbroker/gregor/tools/admin/tiered"
 	"github.com/gregorbroker/gregor/tools/human"
 	"github.com/gregorbroker/gregor/tools/transfer"
@@ -187,7 +187,7 @@ func (j *job) addTopic(t *topicCopy, name string) *topicCopy {
 // copiesRecordsOf also chooses the topics that the named ones need. Records are unreadable without their schemas, and dead
 // letters would be sent again without the notes of redrive.
 func (j *job) copiesRecordsOf(name string) bool {
-	isNamed := slices.Contains(j.Topics, name) || slices.Contains(j.Topics, strings.TrimSuffix(name, share.NotesSuffix))
+	isNamed := slices.Contains(j.Topics, name) || slices.Contains(j.Topics, strings.TrimSuffix(name, jobformat.NotesSuffix))
 	return len(j.Topics) == 0 || isNamed || name == ids.SchemasTopic
 }
 

@@ -14,9 +14,9 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/protocol/jobformat"
 	"github.com/gregorbroker/gregor/protocol/logread"
 	"github.com/gregorbroker/gregor/tools/admin"
-	"github.com/gregorbroker/gregor/tools/admin/share"
 	"github.com/gregorbroker/gregor/tools/transfer"
 )
 
@@ -51,7 +51,7 @@ func (s Selection) Has(name string) bool {
 		return false
 	case s.isNamed(name), s.AddsSchemas && name == ids.SchemasTopic, s.AddsQueueLetters != nil && s.AddsQueueLetters.has(name):
 		return true
-	case s.AddsRedriveNotes && strings.HasSuffix(name, share.NotesSuffix) && s.Has(strings.TrimSuffix(name, share.NotesSuffix)):
+	case s.AddsRedriveNotes && strings.HasSuffix(name, jobformat.NotesSuffix) && s.Has(strings.TrimSuffix(name, jobformat.NotesSuffix)):
 		return true
 	case slices.Contains(s.auditTopics, name):
 		return false

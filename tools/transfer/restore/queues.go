@@ -14,9 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
+	"github.com/gregorbroker/gregor/protocol/jobformat"
 	"github.com/gregorbroker/gregor/tools/admin"
 	"github.com/gregorbroker/gregor/tools/admin/config"
-	"github.com/gregorbroker/gregor/tools/admin/share"
 	"github.com/gregorbroker/gregor/tools/human"
 	"github.com/gregorbroker/gregor/tools/transfer"
 	"github.com/gregorbroker/gregor/tools/transfer/archive"
@@ -141,7 +141,7 @@ func (r *restorer) addQueueTopics(ctx context.Context) error {
 
 // addRedriveNotes leaves the notes that the cluster has, also with Replace. Newer notes are valid for older letters too.
 func (r *restorer) addRedriveNotes(ctx context.Context, letters *Copied) error {
-	savedName, name := letters.source.Name+share.NotesSuffix, letters.Topic+share.NotesSuffix
+	savedName, name := letters.source.Name+jobformat.NotesSuffix, letters.Topic+jobformat.NotesSuffix
 	if letters.source.Setting(prop.ErrorsDeadletterqueueGroupEnable.Name()) == "" && r.run.Topic(savedName) == nil {
 		return nil
 	}
@@ -211,7 +211,7 @@ func (r *restorer) findTopicInUse(ctx context.Context, name string, saved *archi
 // noteMissingQueueTopics is for OffsetsOnly, which creates no topic.
 func (r *restorer) noteMissingQueueTopics(ctx context.Context, queue string) {
 	letters := r.deadLetterTopicOf(queue)
-	for _, name := range []string{letters, letters + share.NotesSuffix} {
+	for _, name := range []string{letters, letters + jobformat.NotesSuffix} {
 		if r.run.Topic(name) == nil {
 			continue
 		}
