@@ -85,7 +85,7 @@ func (l *letterFilter) hiddenTopic(r *batch.Record) (topic string, isHidden bool
 		if topic = l.presentName(o); !l.mayRead(topic) {
 			return topic, true
 		}
-		if o.ID.IsZero() || l.names[o.ID] != "" {
+		if l.names[o.ID] != "" {
 			continue
 		}
 		if topic = l.hiddenTopicOfQueue(r); topic != "" {
@@ -96,7 +96,7 @@ func (l *letterFilter) hiddenTopic(r *batch.Record) (topic string, isHidden bool
 }
 
 // hiddenTopicOfQueue returns a topic of a letter's queue that the client may not read, or "". After a restore or a failover,
-// the id in a letter is unknown, and its name may be from before a rename. The job is then in any topic of the queue.
+// the id in a letter is unknown or missing, and its name may be from before a rename. The job is then in any topic of the queue.
 func (l *letterFilter) hiddenTopicOfQueue(r *batch.Record) string {
 	i := slices.IndexFunc(r.Headers, func(h batch.Header) bool { return string(h.Key) == jobformat.GroupHeader })
 	if i < 0 {

@@ -268,9 +268,10 @@ func (e *Env) alter(d *Decision, rules *topicRules, res image.Resource, changes,
 		return err
 	}
 	if res.Type == image.TopicResource {
-		id := e.Image.Topics.ByName(res.Name).ID
-		rules.limitLetters(d, id, res.Name, current, all)
-		noteFormerLetterTopic(d, id, current, all)
+		if settings, err = keepLettersPrivate(current, all, settings); err != nil {
+			return err
+		}
+		rules.limitLetters(d, e.Image.Topics.ByName(res.Name).ID, res.Name, current, all)
 	}
 	for _, s := range settings {
 		d.add(&records.ConfigRecord{ResourceType: res.Type, ResourceName: res.Name, Name: s.name, Value: s.value}, 0)

@@ -1,16 +1,15 @@
 package decide
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregorbroker/gregor/controller/image"
-	"github.com/gregorbroker/gregor/controller/records"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/extensions"
-	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
 var letterTopicKey = prop.ErrorsDeadletterqueueTopicName.Name()
@@ -70,19 +69,16 @@ func (e *Env) letterPolicyError(topic string, settings map[string]string) error 
 	return configs.CheckLetterTopicPolicy(topic, *policy)
 }
 
-// noteFormerLetterTopic keeps the letters of a topic private after a change has removed its setting.
-func noteFormerLetterTopic(d *Decision, id ids.TopicID, before, after map[string]string) {
-	if res := image.FormerLetterTopics; image.TakesLetters(before) && !image.TakesLetters(after) {
-		d.add(&records.ConfigRecord{ResourceType: res.Type, ResourceName: res.Name, Name: id.String(), Value: new("true")}, 0)
+// keepLettersPrivate returns the changes of a topic, such that its letters stay private. The fact is a setting, so that
+// copies, backups and mirrors of the topic get it too.
+func keepLettersPrivate(before, after map[string]string, changes []setting) ([]setting, *Error) {
+	if !image.KeepsLettersPrivate(before) || image.KeepsLettersPrivate(after) {
+		return changes, nil
 	}
-}
-
-// forgetLetterTopics removes the former dead-letter topics that cannot return.
-func (e *Env) forgetLetterTopics(d *Decision) {
-	res := image.FormerLetterTopics
-	for _, key := range sortedNames(e.Image.Configs.Of(res)) {
-		if id, err := ids.ParseUUID(key); err != nil || e.Image.NameOf(ids.TopicID(id)) == "" {
-			d.add(&records.ConfigRecord{ResourceType: res.Type, ResourceName: res.Name, Name: key}, 0)
-		}
+	key := prop.GregorDeadLettersPrivate.Name()
+	if value, isNamed := after[key]; isNamed && value != before[key] {
+		return nil, errorf(kerr.InvalidConfig, "%s must stay true, because the topic may hold dead letters.", key)
 	}
+	changes = slices.DeleteFunc(changes, func(s setting) bool { return s.name == key })
+	return append(changes, setting{key, new("true")}), nil
 }

@@ -4,32 +4,27 @@ import (
 	"testing"
 
 	"github.com/gregorbroker/gregor/controller/image"
-	"github.com/gregorbroker/gregor/controller/records"
 )
 
-func TestATopicStaysKnownForItsLettersUntilItIsGone(t *testing.T) {
-	const key = "errors.deadletterqueue.group.enable"
+func TestATopicKeepsItsLettersPrivate(t *testing.T) {
+	const key, private = "errors.deadletterqueue.group.enable", "gregor.dead.letters.private"
 	e := newHoldsEnv(t)
 	id := e.Image.Topics.ByName("exists").ID
 	for _, step := range []struct {
-		edit string
-		want bool
-	}{{key + "=false", false}, {key + "=true", true}, {key + "=false", true}, {key, true}} {
+		edit            string
+		isPrivate, fail bool
+	}{
+		{key + "=false", false, false}, {key + "=true", true, false}, {key + "=false", true, false}, {key, true, false},
+		{private, true, false}, {private + "=false", true, true},
+		{key + "=true", true, false}, {private + "=false", true, false}, {key, true, false},
+	} {
 		err := e.change(image.Resource{Type: image.TopicResource, Name: "exists"}, step.edit)
-		d, _ := PurgeDeletedTopics(e.Env)
-		e.apply(t, d)
-		if err != nil || e.Image.MayHaveLetters(id) != step.want {
+		if (err != nil) != step.fail || e.Image.MayHaveLetters(id) != step.isPrivate {
 			t.Fatalf("%+v: error %v", step, err)
 		}
 	}
 	if e.Image.MayHaveLetters(e.Image.Topics.ByName("a.b").ID) {
 		t.Error("another topic counts too")
-	}
-	e.store(&records.RemoveTopicRecord{TopicID: id})
-	d, _ := PurgeDeletedTopics(e.Env)
-	e.apply(t, d)
-	if left := e.Image.Configs.Of(image.FormerLetterTopics); len(left) > 0 {
-		t.Errorf("the metadata keeps %v", left)
 	}
 }
 

@@ -146,7 +146,6 @@ func PurgeDeletedTopics(e *Env) (d Decision, waitMs int64) {
 		}
 	}
 	e.forgetOldestNames(&d)
-	e.forgetLetterTopics(&d)
 	return d, waitMs
 }
 

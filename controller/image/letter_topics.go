@@ -7,24 +7,23 @@ import (
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
-// FormerLetterTopics has the id of each topic that no longer takes dead letters as a key, because its letters stay private.
-// The resource has the type of deleted topics, which no request shows or changes.
-var FormerLetterTopics = Resource{extensions.DeletedTopicResource, "topics that took dead letters"}
-
 // TakesLetters reports whether brokers write dead letters to a topic with these settings.
 func TakesLetters(settings map[string]string) bool {
-	return strings.EqualFold(strings.TrimSpace(settings["errors.deadletterqueue.group.enable"]), "true")
+	return isTrue(settings["errors.deadletterqueue.group.enable"])
 }
 
-// MayHaveLetters reports whether a topic takes dead letters, or has taken them. It is also true for an unknown topic,
-// whose replicas can be read for a moment after its deletion.
+// KeepsLettersPrivate reports whether a topic with these settings takes dead letters, or has taken them.
+func KeepsLettersPrivate(settings map[string]string) bool {
+	return TakesLetters(settings) || isTrue(settings["gregor.dead.letters.private"])
+}
+
+func isTrue(value string) bool { return strings.EqualFold(strings.TrimSpace(value), "true") }
+
+// MayHaveLetters reports whether the readers of a topic need READ on the jobs of its letters. It is also true for an
+// unknown topic, whose replicas can be read for a moment after its deletion.
 func (i *Image) MayHaveLetters(id ids.TopicID) bool {
 	t := i.Topics.ByID(id)
-	if t == nil || extensions.IsQueueLetterTopic(t.Name) || TakesLetters(i.Configs.Topic(t.Name)) {
-		return true
-	}
-	former := i.Configs.Of(FormerLetterTopics)
-	return len(former) > 0 && former[id.String()] != ""
+	return t == nil || extensions.IsQueueLetterTopic(t.Name) || KeepsLettersPrivate(i.Configs.Topic(t.Name))
 }
 
 // NameOf returns the name of a topic that exists or can return, and otherwise "".

@@ -134,6 +134,8 @@ var ownKeys = []row{
 
 // ownTopicKeys are the settings of topics that Apache Kafka does not have.
 var ownTopicKeys = []row{
+	{"gregor.dead.letters.private", Boolean, "false", nil, Medium, ClusterWide, acts | internal,
+		"If true, a dead letter in the topic needs READ on the topic of its job. A topic gets this key when it stops taking dead letters, and keeps it."},
 	{"gregor.deletion.protection", Boolean, "false", nil, Medium, ClusterWide, acts | internal,
 		"If true, no client can delete the topic."},
 	{"gregor.fsync.enable", Boolean, "true", nil, High, ClusterWide, acts | internal,

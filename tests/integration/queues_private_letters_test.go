@@ -99,6 +99,12 @@ func TestLettersAreAsPrivateAsTheirJobs(t *testing.T) {
 		c.run("topic rename shop.dead shop.plain --execute", 0, ``)
 		letters = kgo.ConsumeTopics("shop.plain")
 		team.wantValues("order", letters)
+		team.run("config unset topic shop.plain gregor.dead.letters.private --execute", 0, ``)
+		c.run("topic copy shop.plain shop.later --execute", 0, ``)
+		team.wantValues("order", kgo.ConsumeTopics("shop.later"))
+		c.run("backup shop.plain --execute", 0, ``)
+		c.run("restore shop.plain --as shop.restored --execute", 0, `restored`)
+		team.wantValues("order", kgo.ConsumeTopics("shop.restored"))
 
 		// A waiting fetch is filtered too. These letters lack the id, like those of the last release.
 		time.AfterFunc(5*time.Second, func() {
@@ -173,10 +179,14 @@ func TestRedriveMarksNoHiddenLetter(t *testing.T) {
 func TestLettersFollowARenameThroughARestore(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
 		c := startLetters(t, nil)
-		team, letters := c.asTeam(), kgo.ConsumeTopics("dlq.queue.shop.q")
+		team := c.asTeam()
 		team.run("share create shop.q shop.orders", 0, `created`)
 		c.Must(c.Client.ProduceSync(c.Ctx, &kgo.Record{Topic: "shop.orders", Value: []byte("salary")}).FirstErr())
 		c.wantValues("salary", kgo.ShareGroup("shop.q"), kgo.ConsumeTopics("shop.orders"))
+		withoutID := []kgo.RecordHeader{{Key: jobformat.TopicHeader, Value: []byte("shop.orders")}, {Key: jobformat.GroupHeader, Value: []byte("shop.q")}}
+		c.run("topic create shop.dead --config errors.deadletterqueue.group.enable=true", 0, ``)
+		c.Must(c.Client.ProduceSync(c.Ctx, &kgo.Record{Topic: "shop.dead", Value: []byte("old"), Headers: withoutID}).FirstErr())
+		team.wantValues("old", kgo.ConsumeTopics("shop.dead"))
 		c.run("topic rename shop.orders hr.orders --execute", 0, ``)
 		c.run("backup --execute", 0, ``)
 
@@ -186,7 +196,7 @@ func TestLettersFollowARenameThroughARestore(t *testing.T) {
 		c.run("restore --execute", 0, `restored`)
 		c.run("acl allow User:team all --topic shop. --group shop. --prefixed", 0, ``)
 		c.run("topic create shop.orders", 0, ``)
-		c.asTeam().wantValues("", letters)
+		c.asTeam().wantValues("", kgo.ConsumeTopics("dlq.queue.shop.q", "shop.dead"))
 		c.run("share redrive shop.q", 0, `hr.orders +0 +1 `)
 	})
 }

@@ -98,6 +98,7 @@ var (
 	GregorConsoleHideRecords                             = Bool{"gregor.console.hide.records"}                                // broker
 	GregorConsoleListener                                = String{"gregor.console.listener"}                                  // broker
 	GregorConsoleReadOnly                                = Bool{"gregor.console.read.only"}                                   // broker
+	GregorDeadLettersPrivate                             = Bool{"gregor.dead.letters.private"}                                // topic
 	GregorDeletionProtection                             = Bool{"gregor.deletion.protection"}                                 // topic
 	GregorFailureTimeoutMs                               = Int{"gregor.failure.timeout.ms"}                                   // broker
 	GregorFastFencingEnable                              = Bool{"gregor.fast.fencing.enable"}                                 // broker

@@ -83,7 +83,7 @@ func (p *planner) planSettings(r resource, wanted map[string]string) Edit {
 	}
 	for _, key := range slices.Sorted(maps.Keys(r.present.Own)) {
 		_, isDeclared := wanted[key]
-		isNeededElsewhere := slices.Contains(temporaryKeys, key) || key == takesLettersKey
+		isNeededElsewhere := slices.Contains(temporaryKeys, key) || key == takesLettersKey || key == prop.GregorDeadLettersPrivate.Name()
 		if !isDeclared && !isNeededElsewhere {
 			edit.Remove = append(edit.Remove, key)
 			p.show(r.change(Remove, key, nil))
