@@ -61,6 +61,7 @@ var effects = map[string]effect{
 	"gregor.retention.from.arrival":        {value: "false", show: func(c *partlog.Config) any { return c.CountsFromArrival }, want: false},
 	"gregor.retention.hold.ms":             {value: "29", topic: func(c *TopicConfig) any { return c.Holds.LimitMs }, want: int64(29)},
 	"gregor.retention.hold.ignored.queues": {value: "a,b", topic: func(c *TopicConfig) any { return len(c.Holds.IgnoredQueues) }, want: 2},
+	"gregor.dead.letters.private":          {elsewhere: true, why: "the handlers of fetches obey it"},
 	"gregor.deletion.protection":           {elsewhere: true, why: "the controller refuses the deletion"},
 	"gregor.mirror.source":                 {elsewhere: true, why: "the gate of appends obeys it, not the log"},
 

@@ -268,7 +268,7 @@ func (e *Env) alter(d *Decision, rules *topicRules, res image.Resource, changes,
 		return err
 	}
 	if res.Type == image.TopicResource {
-		if settings, err = keepLettersPrivate(current, all, settings); err != nil {
+		if settings, err = keepLettersPrivate(current, all, changes, settings); err != nil {
 			return err
 		}
 		rules.limitLetters(d, e.Image.Topics.ByName(res.Name).ID, res.Name, current, all)

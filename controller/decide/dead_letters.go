@@ -69,16 +69,17 @@ func (e *Env) letterPolicyError(topic string, settings map[string]string) error 
 	return configs.CheckLetterTopicPolicy(topic, *policy)
 }
 
-// keepLettersPrivate returns the changes of a topic, such that its letters stay private. The fact is a setting, so that
-// copies, backups and mirrors of the topic get it too.
-func keepLettersPrivate(before, after map[string]string, changes []setting) ([]setting, *Error) {
+// keepLettersPrivate returns all changes of a topic, such that its letters stay private. The fact is a setting, so that
+// copies, backups and mirrors of the topic get it too. `named` are the changes that the request names; a tool that replaces all
+// settings need not know this one.
+func keepLettersPrivate(before, after map[string]string, named, all []setting) ([]setting, *Error) {
 	if !image.KeepsLettersPrivate(before) || image.KeepsLettersPrivate(after) {
-		return changes, nil
+		return all, nil
 	}
 	key := prop.GregorDeadLettersPrivate.Name()
-	if value, isNamed := after[key]; isNamed && value != before[key] {
+	isKey := func(s setting) bool { return s.name == key }
+	if slices.ContainsFunc(named, isKey) {
 		return nil, errorf(kerr.InvalidConfig, "%s must stay true, because the topic may hold dead letters.", key)
 	}
-	changes = slices.DeleteFunc(changes, func(s setting) bool { return s.name == key })
-	return append(changes, setting{key, new("true")}), nil
+	return append(slices.DeleteFunc(all, isKey), setting{key, new("true")}), nil
 }

@@ -15,7 +15,7 @@ func TestATopicKeepsItsLettersPrivate(t *testing.T) {
 		isPrivate, fail bool
 	}{
 		{key + "=false", false, false}, {key + "=true", true, false}, {key + "=false", true, false}, {key, true, false},
-		{private, true, false}, {private + "=false", true, true},
+		{private, true, true}, {private + "=false", true, true},
 		{key + "=true", true, false}, {private + "=false", true, false}, {key, true, false},
 	} {
 		err := e.change(image.Resource{Type: image.TopicResource, Name: "exists"}, step.edit)

@@ -109,7 +109,8 @@ func (r Reader) Fetch(ctx context.Context, positions ...Position) (answers []Ans
 		if p := found[ids.TopicPartition{Topic: at.Topic, Partition: at.Partition}]; p != nil {
 			a.FetchResponseTopicPartition, a.Err = *p, cmp.Or(err, kerr.ErrorForCode(p.ErrorCode))
 			if r.AllLetters && p.ErrorCode == kerr.TopicAuthorizationFailed.Code && p.HighWatermark > 0 { // a denied topic has no offsets
-				a.Err = fmt.Errorf("a copy of dead letters also needs READ on the topics of their jobs: %w", a.Err)
+				// The code's own text would make a command advise permissions on this topic.
+				a.Err = fmt.Errorf("%s: a copy of dead letters also needs READ on the topics of their jobs%.0w", kerr.TopicAuthorizationFailed.Message, a.Err)
 			}
 		}
 	}

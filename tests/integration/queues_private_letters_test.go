@@ -12,10 +12,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/gregorbroker/gregor/protocol/jobformat"
 	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tools/admin/config"
 )
 
 // letterCluster has the user team, who owns the topics and groups with the prefix shop., and the topic hr.pay of another team.
@@ -95,14 +97,23 @@ func TestLettersAreAsPrivateAsTheirJobs(t *testing.T) {
 		c.run("topic copy shop.dead shop.whole --execute", 0, ``)
 		team.wantValues("order", kgo.ConsumeTopics("shop.whole"))
 
+		// The team makes its own topic look like the unfinished copy.
+		unfinished, err := config.Get(c.Ctx, c.Client, config.Resource{Kind: kmsg.ConfigResourceTypeTopic, Name: "shop.copy"}, false)
+		c.Must(err)
+		team.run("topic delete shop.copy --execute", 0, ``)
+		team.run("topic create shop.copy --partitions 1 --config message.timestamp.type=CreateTime --config delete.retention.ms="+
+			unfinished["delete.retention.ms"], 0, ``)
+		c.run("topic copy shop.dead shop.copy --execute", 1, `unfinished copy of another topic`)
+
 		team.run("config unset topic shop.dead errors.deadletterqueue.group.enable --execute", 0, ``)
 		c.run("topic rename shop.dead shop.plain --execute", 0, ``)
 		letters = kgo.ConsumeTopics("shop.plain")
 		team.wantValues("order", letters)
-		team.run("config unset topic shop.plain gregor.dead.letters.private --execute", 0, ``)
-		c.run("topic copy shop.plain shop.later --execute", 0, ``)
+		team.run("config unset topic shop.plain gregor.dead.letters.private --execute", 1, `must stay true`)
+		c.run("topic copy shop.plain shop.later --config gregor.dead.letters.private=false --execute", 0, ``)
 		team.wantValues("order", kgo.ConsumeTopics("shop.later"))
 		c.run("backup shop.plain --execute", 0, ``)
+		team.run("topic create shop.restored --config gregor.dead.letters.private=false", 0, ``)
 		c.run("restore shop.plain --as shop.restored --execute", 0, `restored`)
 		team.wantValues("order", kgo.ConsumeTopics("shop.restored"))
 

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/tools/admin/tiered"
@@ -237,5 +238,13 @@ func (t *translation) fitCompactionLag() {
 	least, _ := t.number(prop.MinCompactionLagMs)
 	if most, isKnown := t.number(prop.MaxCompactionLagMs); isKnown && most < least {
 		t.replace(prop.MaxCompactionLagMs.Name(), strconv.FormatInt(least, 10), "it must not be below "+prop.MinCompactionLagMs.Name())
+	}
+}
+
+// KeepLettersPrivate changes the settings of a copy if its readers would otherwise get dead letters without READ on their jobs.
+// It must follow all settings from a user or an existing topic. `source` has the own settings of the original.
+func KeepLettersPrivate(source, settings map[string]string) {
+	if image.KeepsLettersPrivate(source) && !image.KeepsLettersPrivate(settings) {
+		settings[prop.GregorDeadLettersPrivate.Name()] = "true"
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/tools/admin/config"
 	"github.com/gregorbroker/gregor/tools/admin/tiered"
 	"github.com/gregorbroker/gregor/tools/transfer"
@@ -23,6 +24,7 @@ func (m *Mirror) settingsOf(name string, from transfer.Settings) map[string]stri
 	settings := map[string]string{}
 	maps.Copy(settings, translated)
 	maps.Copy(settings, m.Settings)
+	transfer.KeepLettersPrivate(from.Own, settings)
 	for _, note := range destination.OtherDefaults(from, settings) {
 		m.notice(note, "%s", note)
 	}
@@ -80,7 +82,7 @@ func (m *Mirror) followSettings(ctx context.Context, pairs []*pair) error {
 	return first
 }
 
-// settingsChange keeps the key that closes the topic, and the throttles of the destination's own moves. A copy also
+// settingsChange keeps the keys that close the topic and protect its letters, and the throttles of the destination's own moves. A copy also
 // keeps its tiered storage, because some records may exist only there.
 func settingsChange(present, wanted map[string]string) (set map[string]string, remove []string) {
 	set = maps.Clone(wanted)
@@ -93,7 +95,8 @@ func settingsChange(present, wanted map[string]string) (set map[string]string, r
 		maps.DeleteFunc(set, func(key, _ string) bool { return transfer.IsTierSetting(key) })
 	}
 	for _, key := range slices.Sorted(maps.Keys(present)) {
-		isOwn := key == closingKey || strings.HasSuffix(key, ".throttled.replicas") || keepsTiers && transfer.IsTierSetting(key)
+		isGuard := key == closingKey || key == prop.GregorDeadLettersPrivate.Name()
+		isOwn := isGuard || strings.HasSuffix(key, ".throttled.replicas") || keepsTiers && transfer.IsTierSetting(key)
 		if _, isWanted := wanted[key]; !isWanted && !isOwn {
 			remove = append(remove, key)
 		}

@@ -198,6 +198,7 @@ func (r *restorer) finalConfigs(copied *Copied, now time.Time) map[string]string
 		out[prop.RetentionMs.Name()] = "-1"
 	}
 	maps.Copy(out, r.Configs)
+	transfer.KeepLettersPrivate(copied.source.Configs, out)
 	return out
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/extensions"
@@ -128,6 +129,9 @@ func (j *job) chooseSettings(ctx context.Context, source transfer.Settings, meta
 		j.result.Notes = append([]string{}, j.result.Notes...)
 		j.fitSettings(int64(len(metadata.Partitions)))
 		maps.Copy(t.final, j.Settings)
+		if t.isGregor {
+			transfer.KeepLettersPrivate(source.Own, t.final)
+		}
 		if err = t.validateFinal(ctx); !errors.Is(err, kerr.InvalidConfig) {
 			break
 		}
@@ -238,7 +242,8 @@ func (t *target) setFinal(ctx context.Context, validateOnly bool) error {
 func (t *target) identify(ctx context.Context, identity string) (err error) {
 	mark := markOf(identity)
 	if t.leaders != nil {
-		if t.provisional[markKey] != mark {
+		exposesLetters := image.KeepsLettersPrivate(t.final) && !image.KeepsLettersPrivate(t.provisional)
+		if t.provisional[markKey] != mark || exposesLetters {
 			return t.errOtherCopy()
 		}
 		t.ends, err = t.listEnds(ctx)
