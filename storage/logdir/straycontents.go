@@ -2,15 +2,12 @@ package logdir
 
 import (
 	"bytes"
-	"errors"
-	"fmt"
 	"io"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
-	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/storage/epochs"
 	"github.com/gregorbroker/gregor/storage/partlog"
 	"github.com/gregorbroker/gregor/storage/privatefile"
@@ -24,8 +21,6 @@ const (
 	strayChunk = 64 << 10
 	// maxZeroBytes is the size of the largest file that the periodic work searches for a byte other than zero.
 	maxZeroBytes = 16 << 20
-	// maxFalseHeaders bounds the work for one search, because the value of a record may look like many batch headers.
-	maxFalseHeaders = 1000
 )
 
 // isAuxiliary reports whether a file in a partition's folder is of a kind that never has records.
@@ -91,9 +86,9 @@ func (r StrayReplica) EachWholeBatch(name string, visit func(segment.Header, *io
 	if err != nil {
 		return err
 	}
-	search := batchSearch{file: f, size: size, buf: make([]byte, strayChunk)}
+	search := segment.NewBatchSearch(f, size)
 	for pos := int64(0); ; {
-		h, at, err := search.next(pos)
+		h, at, err := search.Next(pos)
 		if err == io.EOF {
 			end, err := endOfData(f, pos, size)
 			if err != nil || end == pos {
@@ -109,39 +104,4 @@ func (r StrayReplica) EachWholeBatch(name string, visit func(segment.Header, *io
 		}
 		pos = at + int64(h.Size)
 	}
-}
-
-// batchSearch finds the batches of a file whose checksums are right.
-type batchSearch struct {
-	file vfs.File
-	size int64
-	buf  []byte
-}
-
-// next returns the first whole batch at or after a position, or io.EOF.
-func (s *batchSearch) next(pos int64) (segment.Header, int64, error) {
-	const magicAt = 16
-	falseHeaders := 0
-	for length := int64(batch.HeaderSize); s.size-pos >= batch.HeaderSize; length = strayChunk { // most batches begin at pos
-		chunk := s.buf[:min(length, s.size-pos)]
-		if _, err := s.file.ReadAt(chunk, pos); err != nil {
-			return segment.Header{}, 0, fmt.Errorf("at byte %d: %w", pos, err)
-		}
-		for ; len(chunk) >= batch.HeaderSize; chunk, pos = chunk[1:], pos+1 {
-			if chunk[magicAt] != batch.Magic {
-				continue
-			}
-			h, invalid := segment.ParseHeader(chunk)
-			lostOffset := h.Base == 0 && pos > 0 // the checksum does not cover it
-			if invalid != "" || lostOffset || int64(h.Size) > s.size-pos {
-				continue
-			}
-			err := segment.VerifyBatches(s.file, pos, pos+int64(h.Size))
-			falseHeaders++
-			if !errors.Is(err, segment.ErrCorrupt) || falseHeaders > maxFalseHeaders {
-				return h, pos, err
-			}
-		}
-	}
-	return segment.Header{}, 0, io.EOF
 }

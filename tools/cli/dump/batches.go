@@ -32,11 +32,18 @@ type log struct {
 	buf     []byte
 }
 
-// batches prints a segment, or a snapshot of the metadata.
+// batches prints a segment, or a snapshot of the metadata. After damage it continues at the next whole batch, because the
+// file may have the last copy of those records.
 func (d *dumper) batches(f vfs.File, size int64) error {
 	l := &log{dumper: d, f: f, size: size, decoder: d.decoderFor(f.Name()), buf: make([]byte, chunk)}
 	for pos := int64(0); pos < size; {
 		n, err := l.batch(pos)
+		if bad, isDamage := errors.AsType[*damage](err); isDamage {
+			if _, next, end := segment.NewBatchSearch(f, size).Next(pos + 1); end == nil {
+				l.tell(bad)
+				n, err = next-pos, l.out.err
+			}
+		}
 		if err != nil || n == 0 {
 			return err
 		}

@@ -124,6 +124,7 @@ func TestDamage(t *testing.T) {
 		want  []string
 	}{
 		"a bit":                  {log, func(b []byte) []byte { b[200] ^= 1; return b }, []string{"batch position=0 ", "crc=wrong\n  damage position=0 problem=\"the checksum", "crc=right"}},
+		"zeros before batches":   {log, func(b []byte) []byte { clear(b[:300]); return b }, []string{"  damage position=0 ", "crc=right"}},
 		"a cut batch":            {log, func(b []byte) []byte { return b[:len(b)-10] }, []string{"crc=cut\n  damage position=", "are left\""}},
 		"a cut header":           {log, func(b []byte) []byte { return append(b, 0, 0, 1) }, []string{"the file ends within the header of a batch"}},
 		"no batch":               {log, func(b []byte) []byte { return append(b, bytes.Repeat([]byte{7}, 100)...) }, []string{"problem=\"magic 7\""}},
