@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"crypto/rand"
 	"path/filepath"
 	"slices"
 	"time"
@@ -147,10 +146,7 @@ func (n *Node) dialer(listener string, timeout time.Duration) *conn.Dialer {
 // it. It looks up the controller only when it opens a connection or answers a request.
 func (n *Node) assembleRoles(users *scramUsers) error {
 	v := n.cfg.Values
-	incarnation, err := extensions.NewIncarnation(rand.Reader)
-	if err != nil {
-		return err
-	}
+	incarnation := n.folders.incarnation
 	access, err := newAuthorizer(v)
 	if err != nil {
 		return err

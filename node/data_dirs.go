@@ -2,6 +2,7 @@ package node
 
 import (
 	"cmp"
+	cryptorand "crypto/rand"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -19,6 +20,7 @@ import (
 	"github.com/gregorbroker/gregor/node/format"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/logdir"
 	"github.com/gregorbroker/gregor/storage/partlog"
@@ -33,6 +35,8 @@ type folders struct {
 	meta logdir.MetaProperties // meta.properties of metadata.log.dir
 	disk *metadataDisk         // of metadata.log.dir
 	logs *logdir.Set           // nil without the broker role
+	// incarnation is the id of the process that holds the locks.
+	incarnation ids.UUID
 }
 
 // openFolders locks the directories of the node and verifies that they belong to this node.
@@ -56,7 +60,11 @@ func (n *Node) openFolders() error {
 	if meta.HasNodeID && meta.NodeID != cfg.ID {
 		return fmt.Errorf("%s belongs to node %d, but node.id is %d: correct node.id, or use another directory", cfg.MetadataDir, meta.NodeID, cfg.ID)
 	}
-	f := &folders{meta: meta}
+	incarnation, err := extensions.NewIncarnation(cryptorand.Reader)
+	if err != nil {
+		return err
+	}
+	f := &folders{meta: meta, incarnation: incarnation}
 	n.folders = f
 	f.disk = &metadataDisk{fs: vfs.Watch(fsys), dir: cfg.MetadataDir, timeout: disks.HangTimeout(cfg.Values)}
 	for _, d := range cfg.LogDirs {
@@ -146,7 +154,7 @@ func (n *Node) openLogs() (*logdir.Set, error) {
 	n.tables = fair.NewTables()
 	slots := batch.NewSlots(machine.Threads(), cmp.Or(cfg.LargeBatchBytes, defaultLargeBatchBytes))
 	return logdir.Open(logdir.Options{
-		FS: n.o.FS, Dirs: cfg.LogDirs, ClusterID: n.folders.meta.ClusterID, NodeID: cfg.ID,
+		FS: n.o.FS, Dirs: cfg.LogDirs, ClusterID: n.folders.meta.ClusterID, NodeID: cfg.ID, Incarnation: n.folders.incarnation,
 		OnFailure:           n.directoryFailed,
 		RetentionIntervalMs: v.Long(prop.LogRetentionCheckIntervalMs),
 		RecoveryIntervalMs:  int64(min(v.Int(prop.LogFlushOffsetCheckpointIntervalMs), v.Int(prop.LogFlushStartOffsetCheckpointIntervalMs))),

@@ -42,7 +42,7 @@ func TestPartitionsShareASync(t *testing.T) {
 			}
 			g.end(nil)
 		}
-		if got.ok.Load() != partitions || g.syncs.Load() != 3 { // one is for the name of the journal's file
+		if got.ok.Load() != partitions || g.syncs.Load() != 2 {
 			t.Errorf("%d answers after %d syncs", got.ok.Load(), g.syncs.Load())
 		}
 	})

@@ -30,12 +30,18 @@ func (j *Journal) IsEmpty() bool {
 	return j.failed != nil || j.files.isEmpty()
 }
 
-// Checkpoint syncs the segments that one file names, and frees that file. It calls pause to wait, and gives up if that
-// returns false. If it has given up, or lacked a file descriptor, the next call continues with the same file.
+// Checkpoint syncs the segments that one file names, and frees that file. If a file is missing, it does so for both files, and
+// creates them. It calls pause to wait, and gives up if that returns false. If it has given up, or lacked space or a
+// file descriptor, the next call continues with the same work.
 func (j *Journal) Checkpoint(pause func(time.Duration) bool) {
 	j.mu.Lock()
 	j.files.seal()
-	file := j.files.other()
+	file, exist := j.files.other(), j.files.exist
+	if !exist {
+		for l := range j.logs[j.files.active()] {
+			j.addLog(file, l)
+		}
+	}
 	logs := slices.Collect(maps.Keys(j.logs[file]))
 	j.mu.Unlock()
 	slices.SortFunc(logs, compareLogs) // simulations must not depend on the order of a map
@@ -47,8 +53,10 @@ func (j *Journal) Checkpoint(pause func(time.Duration) bool) {
 		n := j.nextStep(len(logs))
 		err, logs = j.o.SyncLogs(logs[:n]), logs[n:]
 	}
-	if err == nil {
+	if err == nil && exist {
 		err = j.free(file, pause)
+	} else if err == nil {
+		err = j.create(pause)
 	}
 	if !partlog.IsShortage(err) {
 		_ = j.fail(err) // OnFailure reports it
@@ -70,23 +78,20 @@ func (j *Journal) nextStep(remaining int) int {
 	return min(remaining, stepLogs)
 }
 
-// free empties the sealed file, whose segments are synced.
+// free empties the sealed file, whose segments are synced. It removes what earlier laps have left, and marks the frames of the
+// latest lap as obsolete. Their blocks stay allocated for the next lap.
 func (j *Journal) free(file int, pause func(time.Duration) bool) error {
-	j.mu.Lock()
-	for j.files.writing[file] { // a commit has begun just before the file was sealed
-		j.mu.Unlock()
-		if !pause(writePoll) {
-			return nil
-		}
-		j.mu.Lock()
-	}
-	used, size, isStopped := j.files.used[file], j.files.size[file], j.failed != nil
-	j.files.writing[file] = !isStopped
-	j.mu.Unlock()
-	if isStopped {
+	if !j.acquire(pause, file) {
 		return nil
 	}
-	err := empty(j.handles[file], used, size)
+	j.mu.Lock()
+	used, size, lap := j.files.used[file], j.files.size[file], j.files.lap+1
+	j.files.durableSize[file] = used
+	j.mu.Unlock()
+	err := writeHeader(j.handles[file], lap, used) // first, because the frames name a larger size
+	if err == nil && size > used {
+		err = deletion.Truncate(j.handles[file], used, deletion.Copied)
+	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.files.writing[file] = false
@@ -98,24 +103,26 @@ func (j *Journal) free(file int, pause func(time.Duration) bool) error {
 	return err
 }
 
-// empty removes what earlier laps have left in a file, and marks the frames of its latest lap as obsolete. Their blocks
-// stay allocated for the next lap.
-func empty(f vfs.File, used, size int64) error {
-	if f == nil {
-		return nil
-	}
-	if size > used {
-		if err := deletion.Truncate(f, used, deletion.Copied); err != nil {
-			return err
+// acquire sets files.writing, after the commit that may have begun just before the checkpoint. It returns false if the journal
+// has stopped, or if pause returns false.
+func (j *Journal) acquire(pause func(time.Duration) bool, files ...int) bool {
+	j.mu.Lock()
+	for slices.ContainsFunc(files, func(i int) bool { return j.files.writing[i] }) {
+		j.mu.Unlock()
+		if !pause(writePoll) {
+			return false
 		}
+		j.mu.Lock()
 	}
-	if used == 0 {
-		return nil
+	defer j.mu.Unlock()
+	for _, i := range files {
+		j.files.writing[i] = j.failed == nil
 	}
+	return j.failed == nil
+}
+
+func writeHeader(f vfs.File, lap uint64, durableSize int64) error {
 	block := vfs.AlignedBuffer(blockBytes)[:blockBytes]
-	sealFrame(block[:frameBytes], 0)
-	if _, err := f.WriteAt(block, 0); err != nil {
-		return err
-	}
-	return f.Sync()
+	sealFrame(block[:prefixBytes], lap, durableSize)
+	return writeDurably(f, block, 0)
 }

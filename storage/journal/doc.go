@@ -9,7 +9,9 @@
 //	files.go       pure decisions: where a frame goes, and when a file is free again
 //	journal.go     builds and commits frames
 //	checkpoint.go  syncs the segments that a file names, and frees the file
-//	read.go        finds the entries that still apply
+//	presence.go    creates and removes the files, and notices when they are lost
+//	read.go        reads the entries in chunks, and finds damage
+//	fate.go        decides which entries still apply
 //	replay.go      writes them to the segments
 //	view.go        shows the segments with them, to tools that change nothing
 //
@@ -30,6 +32,10 @@
 //  6. A frame begins at a block of its own, so a torn write damages no earlier frame.
 //  7. A file is reused only after a checkpoint has synced all segments that it names. After a failed write or sync
 //     the journal commits nothing more, and keeps its files for the next start.
+//  8. While the file gregor-incarnation exists, so do both journal files, with at least the sizes that their frames name.
+//     A start that finds less, or a damaged frame, reports that. Otherwise the directory has all records that the
+//     process in that file has synced. Damage of the last frame looks like a torn write, and so does a cut after
+//     a frame that has made the file longer. Package logdir then finds logs that end before their high watermarks.
 //
 // # Order of writes
 //
@@ -48,6 +54,7 @@
 //	start
 //	  1. Replay writes and syncs the segments.     the same journal, which the next start replays again
 //	  2. The files are removed, durably.           plain Kafka files
+//	  3. Empty files are created.                  the same, or an empty journal
 //	clean stop
 //	  1. All logs are flushed.                     entries that the segments have already
 //	  2. The files are removed.                    plain Kafka files
@@ -59,7 +66,7 @@
 //
 // If another server has opened the directory after a power cut, its segments may lack bytes that only the journal has.
 // Replay then changes no segment, and returns those bytes, which the owner sets aside. So it does with the entries
-// that follow a damaged one.
+// that follow a damaged one, and with those of a folder that is lost.
 //
 // To test a change: go test ./storage/journal, then make simulate-replication.
 package journal

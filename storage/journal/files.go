@@ -12,11 +12,20 @@ const (
 type files struct {
 	capacity int64 // of each file
 	// lap counts the changes of the active file.
-	lap     uint64
-	sealed  bool
-	used    [2]int64 // by the frames of the file's latest lap
-	size    [2]int64 // the bytes after `used` are zeros, or left by the lap before
-	writing [2]bool
+	lap    uint64
+	sealed bool
+	// exist is false until both files are created, and after somebody has removed or shortened one.
+	exist       bool
+	used        [2]int64 // by the header and the frames of the file's latest lap
+	size        [2]int64 // the bytes after `used` are zeros, or left by the lap before
+	durableSize [2]int64 // it is below `size` during a write, and after one that has failed
+	writing     [2]bool
+}
+
+// created is called when both files have only their headers, with the laps 0 and 1.
+func (f *files) created() {
+	header := [2]int64{blockBytes, blockBytes}
+	*f = files{capacity: f.capacity, exist: true, used: header, size: header, durableSize: header}
 }
 
 // write is the place of a frame.
@@ -24,8 +33,10 @@ type write struct {
 	file     int
 	lap      uint64
 	position int64
-	bytes    int  // of the frame, and the zeros after it
-	seals    bool // the former active file is full, and needs a checkpoint now
+	// durableSize is that of the file before the write.
+	durableSize int64
+	bytes       int  // of the frame, and the zeros after it
+	seals       bool // the former active file is full, and needs a checkpoint now
 }
 
 func (f *files) active() int { return int(f.lap % 2) }
@@ -33,10 +44,13 @@ func (f *files) other() int  { return 1 - f.active() }
 
 // room returns the size of the largest frame that has a place now.
 func (f *files) room() int {
-	if f.sealed {
+	switch {
+	case !f.exist:
+		return 0
+	case f.sealed:
 		return int(min(f.capacity-f.used[f.active()], maxFrameBytes))
 	}
-	return int(min(f.capacity, maxFrameBytes))
+	return int(min(f.capacity-blockBytes, maxFrameBytes))
 }
 
 // begin returns the place for a frame of n bytes, a multiple of blockBytes. ok is false if there is no room. Otherwise
@@ -50,6 +64,7 @@ func (f *files) begin(n int) (w write, ok bool) {
 	}
 	i := f.active()
 	w.file, w.lap, w.position, w.bytes = i, f.lap, f.used[i], n
+	w.durableSize = f.durableSize[i]
 	if end := w.position + int64(n); end > f.size[i] && n < smallFrameBytes {
 		w.bytes += int(min(end, maxGrowthBytes, f.capacity-end))
 	}
@@ -62,6 +77,9 @@ func (f *files) begin(n int) (w write, ok bool) {
 func (f *files) end(w write, n int) {
 	f.used[w.file] += int64(n)
 	f.writing[w.file] = false
+	if n > 0 {
+		f.durableSize[w.file] = max(w.durableSize, w.position+int64(w.bytes))
+	}
 }
 
 // seal makes the free file the active one. It returns false if no file is free.
@@ -77,11 +95,13 @@ func (f *files) seal() bool {
 // free is called when the sealed file has been emptied and cut to the bytes of its latest lap.
 func (f *files) free() {
 	i := f.other()
-	f.size[i], f.used[i], f.sealed = f.used[i], 0, false
+	f.size[i], f.used[i], f.sealed = f.used[i], blockBytes, false
 }
 
 // isUrgent reports whether the active file may be full before a checkpoint in small steps has ended.
 func (f *files) isUrgent() bool { return f.used[f.active()] > f.capacity/4 }
 
-// isEmpty reports whether both files have no bytes, so that no checkpoint is necessary.
-func (f *files) isEmpty() bool { return f.size == [2]int64{} && !f.sealed }
+// isEmpty reports whether both files have only their headers, so that no checkpoint is necessary.
+func (f *files) isEmpty() bool {
+	return f.exist && f.size == [2]int64{blockBytes, blockBytes} && !f.sealed
+}

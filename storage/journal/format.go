@@ -14,14 +14,18 @@ import (
 //	entry  [token: uint64][topic id: 16 bytes][partition: int32][segment's base offset: int64][position: uint32]
 //	       [length of the data: uint32][length of the topic's name: uint16] name data
 //
-// The lap counts the uses of the files. It tells the frames of the latest use from older ones after them. A file whose
-// first frame has no entries is empty.
+// The lap counts the uses of the files. It tells the frames of the latest use from older ones after them.
+//
+// The first entry of a frame has no token, name or data. Its position is a size that the file had durably reached, so a shorter
+// file is damaged. The file's first frame, the header, has only that entry. It fits into a sector, so a power cut cannot tear it.
+// Files without these entries are valid too; they are empty if their first frame is.
 
 const (
-	magic      = 0x47524a31 // "GRJ1"
-	blockBytes = 4096
-	frameBytes = 20 // of a frame's header
-	entryBytes = 46 // of an entry's header
+	magic       = 0x47524a31 // "GRJ1"
+	blockBytes  = 4096
+	frameBytes  = 20                      // of a frame's header
+	entryBytes  = 46                      // of an entry's header
+	prefixBytes = frameBytes + entryBytes // of a frame's header and first entry
 	// maxFrameBytes limits the memory of a journal, and the time for which a commit delays the next one.
 	maxFrameBytes = 2 << 20
 )
@@ -49,8 +53,13 @@ func appendEntryHeader(b []byte, p *partlog.Place, n int) []byte {
 	return append(b, p.TP.Topic...)
 }
 
-// sealFrame fills in the header of a frame, which ends with its last entry.
-func sealFrame(frame []byte, lap uint64) {
+// sealFrame fills in the prefix of a frame, which ends with its last entry.
+func sealFrame(frame []byte, lap uint64, durableSize int64) {
+	appendEntryHeader(frame[:frameBytes], &partlog.Place{Position: durableSize}, 0)
+	sealHeader(frame, lap)
+}
+
+func sealHeader(frame []byte, lap uint64) {
 	binary.BigEndian.PutUint32(frame, magic)
 	binary.BigEndian.PutUint32(frame[8:], uint32(len(frame)-frameBytes))
 	binary.BigEndian.PutUint64(frame[12:], lap)

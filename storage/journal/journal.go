@@ -3,9 +3,9 @@ package journal
 import (
 	"errors"
 	"fmt"
-	"os"
 	"sync"
 
+	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/partlog"
 	"github.com/gregorbroker/gregor/storage/privatefile"
 	"github.com/gregorbroker/gregor/storage/vfs"
@@ -24,6 +24,8 @@ type Options struct {
 	FS        vfs.FS
 	Dir       string // the log directory; Replay must have removed its journal files
 	FileBytes int64  // the size to which each file may grow
+	// Incarnation identifies this process. The next Replay returns it if the directory has lost nothing.
+	Incarnation ids.UUID
 	// SyncLogs makes the journaled bytes of logs durable in their segments.
 	SyncLogs func([]*partlog.Log) error
 	// OnFailure is called when a write or sync has failed.
@@ -33,14 +35,14 @@ type Options struct {
 // Journal is the journal of one log directory. One goroutine at a time may call Add and Commit, and another one Checkpoint.
 type Journal struct {
 	o Options
-	// Full receives a value when a file is full, so that its checkpoint must not wait for Interval.
-	Full chan struct{}
+	// Due receives a value when a file is full or lost, so that its checkpoint must not wait for Interval.
+	Due chan struct{}
 
 	// Only Add and Commit use these fields.
 	frame []byte // begins at a page, for vfs.Direct; empty if it has no entry
 	added []*partlog.Log
 
-	handles [2]vfs.File // nil until the first write; only the goroutine that has set files.writing uses a handle
+	handles [2]vfs.File // nil until Checkpoint has created the file; only the goroutine that has set files.writing uses a handle
 
 	mu     sync.Mutex // never held during I/O
 	files  files
@@ -48,9 +50,9 @@ type Journal struct {
 	failed error
 }
 
-// New returns an empty journal. It creates no file before the first commit.
+// New returns a journal that has no room until Checkpoint has created its files.
 func New(o Options) *Journal {
-	return &Journal{o: o, Full: make(chan struct{}, 1), files: files{capacity: o.FileBytes / blockBytes * blockBytes}}
+	return &Journal{o: o, Due: make(chan struct{}, 1), files: files{capacity: o.FileBytes / blockBytes * blockBytes}}
 }
 
 func (j *Journal) path(file int) string { return j.o.Dir + "/" + fileNames[file] }
@@ -67,13 +69,13 @@ func (j *Journal) Room() int {
 
 // Fits reports whether a tail of this directory can be added to the frame without exceeding `room`.
 func (j *Journal) Fits(t *partlog.Tail, room int) bool {
-	return t.IsIn(j.o.FS) && max(len(j.frame), frameBytes)+entrySize(&t.Place, t.Bytes) <= room
+	return t.IsIn(j.o.FS) && max(len(j.frame), prefixBytes)+entrySize(&t.Place, t.Bytes) <= room
 }
 
 // Add copies a tail to the frame. After an error, as when the log was truncated meanwhile, the frame is unchanged.
 func (j *Journal) Add(t *partlog.Tail) error {
 	before := len(j.frame)
-	start := max(before, frameBytes)
+	start := max(before, prefixBytes)
 	end := start + entrySize(&t.Place, t.Bytes)
 	j.reserve(end)
 	j.frame = appendEntryHeader(j.frame[:start], &t.Place, t.Bytes)
@@ -108,10 +110,10 @@ func (j *Journal) Commit() error {
 	if err != nil {
 		return err
 	}
-	sealFrame(j.frame, w.lap)
+	sealFrame(j.frame, w.lap, w.durableSize)
 	j.reserve(w.bytes)
 	clear(j.frame[len(j.frame):w.bytes])
-	if err = j.write(w, j.frame[:w.bytes]); err != nil {
+	if err = writeDurably(j.handles[w.file], j.frame[:w.bytes], w.position); err != nil {
 		size = 0
 	}
 	j.mu.Lock()
@@ -135,46 +137,35 @@ func (j *Journal) begin(size int) (write, error) {
 	if !ok {
 		return w, ErrNoRoom
 	}
-	if j.logs[w.file] == nil {
-		j.logs[w.file] = map[*partlog.Log]struct{}{}
-	}
 	for _, l := range j.added {
-		j.logs[w.file][l] = struct{}{}
+		j.addLog(w.file, l)
 	}
 	if w.seals {
-		select {
-		case j.Full <- struct{}{}:
-		default: // a value is pending already
-		}
+		j.requestCheckpoint()
 	}
 	return w, nil
 }
 
-func (j *Journal) write(w write, b []byte) error {
-	f, err := j.open(w.file)
-	if err != nil {
-		return err
+// addLog adds a log to the checkpoint of a file. Callers hold mu.
+func (j *Journal) addLog(file int, l *partlog.Log) {
+	if j.logs[file] == nil {
+		j.logs[file] = map[*partlog.Log]struct{}{}
 	}
-	if _, err := f.WriteAt(b, w.position); err != nil {
+	j.logs[file][l] = struct{}{}
+}
+
+func (j *Journal) requestCheckpoint() {
+	select {
+	case j.Due <- struct{}{}:
+	default: // a value is pending already
+	}
+}
+
+func writeDurably(f vfs.File, b []byte, position int64) error {
+	if _, err := f.WriteAt(b, position); err != nil {
 		return err
 	}
 	return f.Sync()
-}
-
-// open returns a file whose name is durable.
-func (j *Journal) open(file int) (vfs.File, error) {
-	if j.handles[file] != nil {
-		return j.handles[file], nil
-	}
-	f, err := j.o.FS.OpenFile(j.path(file), os.O_RDWR|os.O_CREATE|vfs.Direct)
-	if err != nil {
-		return nil, err
-	}
-	if err := j.o.FS.SyncDir(j.o.Dir); err != nil {
-		return nil, errors.Join(err, f.Close())
-	}
-	j.handles[file] = f
-	return f, nil
 }
 
 // fail stops the journal, unless err is nil.

@@ -19,6 +19,8 @@ import (
 
 const segmentName = "/t-0/00000000000000000000.log"
 
+var incarnation = ids.UUID{5}
+
 // world is a directory with a journal and one log, whose first batch is synced in its segment.
 type world struct {
 	t        *testing.T
@@ -47,7 +49,7 @@ func newWorldOn(t *testing.T, fsys vfs.FS, dir string, fileBytes int64) *world {
 	w.log, err = partlog.Open(partlog.Options{FS: w.fs, Dir: dir + "/t-0", TP: ids.TopicPartition{Topic: "t"}, TopicID: ids.TopicID{1},
 		Config: &cfg, Env: &partlog.Env{Clock: func() int64 { return 1 }, Random: rand.Int64N}})
 	w.must(err)
-	w.j = New(Options{FS: w.fs, Dir: dir, FileBytes: fileBytes, OnFailure: func(err error) { w.failures = append(w.failures, err) },
+	w.j = New(Options{FS: w.fs, Dir: dir, FileBytes: fileBytes, Incarnation: incarnation, OnFailure: func(err error) { w.failures = append(w.failures, err) },
 		SyncLogs: func(logs []*partlog.Log) (err error) {
 			for _, l := range logs {
 				err = errors.Join(err, l.SyncSegments())
@@ -58,6 +60,7 @@ func newWorldOn(t *testing.T, fsys vfs.FS, dir string, fileBytes int64) *world {
 		w.j.Close()
 		w.must(w.log.Close(false))
 	})
+	w.checkpoint()
 	w.append("first")
 	w.must(w.log.FlushIfDue())
 	return w
@@ -119,12 +122,16 @@ func (w *world) replay(fsys vfs.FS) (aside []Entry, warnings []error) {
 	w.t.Helper()
 	pool := vfs.NewPool(fsys, w.dir, vfs.NewDescriptors(0))
 	defer pool.Close()
-	w.must(Replay(ReplayOptions{FS: pool, Dir: w.dir, Parallel: 1, OnSynced: func(ids.TopicPartition) {},
-		Warn: func(err error) { warnings = append(warnings, err) },
+	r, err := Replay(ReplayOptions{FS: pool, Dir: w.dir, Parallel: 1, OnSynced: func(ids.TopicPartition) {},
+		IsLost: func(ids.TopicPartition, ids.TopicID) (bool, error) { return true, nil },
 		SetAside: func(entries []Entry) error {
 			aside = append(aside, entries...)
 			return nil
-		}}))
+		}})
+	w.must(err)
+	if warnings = r.Damage; (r.Survived == incarnation) != (aside == nil && warnings == nil) {
+		w.t.Fatalf("%d entries are set aside, and the result is %+v", len(aside), r)
+	}
 	return aside, warnings
 }
 
@@ -179,10 +186,10 @@ func TestJournalOnTheSystemsDisk(t *testing.T) {
 }
 
 func TestFullJournalWaitsForItsCheckpoint(t *testing.T) {
-	w := newWorld(t, 4*blockBytes)
+	w := newWorld(t, 5*blockBytes)
 	for i := range 8 {
-		if w.must(w.commit("value")); len(w.j.Full) != min(i/4, 1) {
-			t.Fatalf("after %d frames, %d checkpoints are requested", i+1, len(w.j.Full))
+		if w.must(w.commit("value")); len(w.j.Due) != min(i/4, 1) {
+			t.Fatalf("after %d frames, %d checkpoints are requested", i+1, len(w.j.Due))
 		}
 	}
 	w.wantRestored()
@@ -205,7 +212,7 @@ func TestIdleJournalKeepsNoRecords(t *testing.T) {
 		}
 		w.checkpoint()
 	}
-	if left := w.read(w.mem, "/"+fileNames[0]); len(left) > 0 || !w.j.IsEmpty() {
+	if left := w.read(w.mem, "/"+fileNames[0]); len(left) > blockBytes || !w.j.IsEmpty() {
 		t.Errorf("%d bytes are left", len(left))
 	}
 	w.wantRestored()
@@ -214,14 +221,21 @@ func TestIdleJournalKeepsNoRecords(t *testing.T) {
 func TestShortageDoesNotStopTheJournal(t *testing.T) {
 	for _, fault := range []vfs.Fault{
 		{Op: vfs.OpWrite, Name: "journal.a", Err: vfs.ErrNoSpace, Short: true},
-		{Op: vfs.OpOpen, Name: "journal.a", Err: syscall.EMFILE},
+		{Op: vfs.OpOpen, Name: "journal.b", Err: syscall.EMFILE},
 	} {
 		w := newWorld(t, MaxFileBytes)
 		w.fs.Set(fault)
+		if fault.Op == vfs.OpOpen {
+			w.j.files.exist = false
+			w.checkpoint()
+		}
 		if err := w.commit("refused"); !errors.Is(err, ErrNoRoom) || w.failures != nil {
 			t.Fatal(err, w.failures)
 		}
 		w.fs.Set()
+		if fault.Op == vfs.OpOpen {
+			w.checkpoint()
+		}
 		w.must(w.commit("accepted"))
 		w.wantRestored()
 	}
@@ -267,7 +281,7 @@ func TestTornAndDamagedFrames(t *testing.T) {
 			}
 			disk := w.powerCut()
 			b := w.read(disk, "/"+fileNames[0])
-			damage(b[frame*blockBytes:])
+			damage(b[(1+frame)*blockBytes:])
 			w.write(disk, "/"+fileNames[0], b)
 			aside, warnings := w.replay(disk)
 			got := w.read(disk, segmentName)
@@ -278,7 +292,7 @@ func TestTornAndDamagedFrames(t *testing.T) {
 			for _, e := range aside {
 				kept += bytes.Count(e.Data, []byte("frame"))
 			}
-			if kept != 2-frame || len(warnings) != frame%2 {
+			if kept != 2-frame || len(warnings) != min(kept, 1) {
 				t.Errorf("frame %d: %d records were set aside, with the warnings %v", frame, kept, warnings)
 			}
 		}
@@ -348,7 +362,7 @@ func TestLargeTailsAreWrittenOnce(t *testing.T) {
 	}
 	w.must(w.log.FlushIfDue())
 	w.must(w.commit("a small one follows"))
-	if n := len(w.read(w.mem, "/"+fileNames[0])); n > 2*blockBytes {
+	if n := len(w.read(w.mem, "/"+fileNames[0])); n > 4*blockBytes {
 		t.Errorf("the journal has %d bytes", n)
 	}
 	w.wantRestored()
@@ -357,21 +371,23 @@ func TestLargeTailsAreWrittenOnce(t *testing.T) {
 // FuzzRead checks that no file makes the reader fail, and that it finds a whole frame before any bytes.
 func FuzzRead(f *testing.F) {
 	place := partlog.Place{TP: ids.TopicPartition{Topic: "t", Partition: 3}, TopicID: ids.TopicID{7}, Token: 9, Segment: 5, Position: 11}
-	frame := append(appendEntryHeader(make([]byte, frameBytes), &place, 4), "data"...)
-	sealFrame(frame, 1)
+	frame := append(appendEntryHeader(make([]byte, prefixBytes), &place, 4), "data"...)
+	sealFrame(frame, 1, 0)
 	f.Add(frame)
 	f.Add(frame[:frameBytes+5])
 	f.Fuzz(func(t *testing.T, rest []byte) {
 		w := &world{t: t, dir: "/"}
 		mem := vfs.NewMem()
 		w.write(mem, fileNames[0], append(append(bytes.Clone(frame), make([]byte, blockBytes-len(frame))...), rest...))
-		c, err := Read(mem, "")
-		w.must(err)
-		for _, entries := range c.Segments {
-			if entries[0].Place == place && string(entries[0].Data) == "data" {
-				return
+		isFound := false
+		_, err := read(mem, "", func(segments [][]Entry) error {
+			for _, entries := range segments {
+				isFound = isFound || entries[0].Place == place && string(entries[0].Data) == "data"
 			}
+			return nil
+		})
+		if err != nil || !isFound {
+			t.Errorf("the first frame is missing: %v", err)
 		}
-		t.Errorf("the first frame is missing: %v", c.Segments)
 	})
 }

@@ -11,49 +11,130 @@ import (
 	"strings"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/gregorbroker/gregor/storage/partlog"
-	"github.com/gregorbroker/gregor/storage/segment"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
-// Contents is what a crash has left in the journal of a log directory.
-type Contents struct {
-	// Segments has the entries of each segment and token, sorted by their position.
-	Segments [][]Entry
-	// Damage describes frames that are not whole although later ones are. Their records may be lost.
-	Damage []error
-	files  []string
+// chunkBytes bounds the memory for the entries that are read at a time.
+const chunkBytes = 4 << 20
+
+// contents describes what a crash has left in the journal of a log directory.
+type contents struct {
+	// isExpected means that a process has created both files, and has not stopped cleanly.
+	isExpected  bool
+	incarnation ids.UUID // of that process
+	damage      []error  // acknowledged records may be lost
 }
 
-// Read returns the contents of a directory's journal, which are empty if there is none. It changes nothing.
-func Read(fsys vfs.FS, dir string) (*Contents, error) {
-	c := &Contents{}
-	var all []Entry
+// reader passes the entries of a journal to `visit`, in chunks.
+type reader struct {
+	contents
+	visit func(segments [][]Entry) error
+	chunk []Entry
+	bytes int // of the chunk
+}
+
+// read calls visit with consecutive parts of a directory's journal, the oldest first. Each has the entries of each segment and
+// token, sorted by their position. It changes nothing.
+func read(fsys vfs.FS, dir string, visit func(segments [][]Entry) error) (_ contents, err error) {
+	r := reader{visit: visit}
+	if r.incarnation, r.isExpected, err = readIncarnation(fsys, dir); err != nil {
+		return r.contents, err
+	}
+	var files []openedFile
 	for _, name := range fileNames {
 		f, err := fsys.OpenFile(dir+"/"+name, os.O_RDONLY)
 		if errors.Is(err, fs.ErrNotExist) {
+			if r.isExpected {
+				r.damage = append(r.damage, fmt.Errorf("%s/%s is missing", dir, name))
+			}
 			continue
 		}
 		if err != nil {
-			return nil, err
+			return r.contents, err
 		}
-		entries, err := c.readFile(f)
-		if err = errors.Join(err, f.Close()); err != nil {
-			return nil, err
+		defer f.Close()
+		first, err := nextFrame(f, 0)
+		if err != nil {
+			return r.contents, err
 		}
-		all, c.files = append(all, entries...), append(c.files, dir+"/"+name)
+		files = append(files, openedFile{f, first})
 	}
+	slices.SortFunc(files, func(a, b openedFile) int { return cmp.Compare(a.first.lap, b.first.lap) })
+	for _, f := range files {
+		if err := r.readFile(f); err != nil {
+			return r.contents, err
+		}
+	}
+	return r.contents, r.endChunk()
+}
+
+type openedFile struct {
+	vfs.File
+	first frame
+}
+
+// frame is a whole frame of a file. It has no entries at the end of the file.
+type frame struct {
+	position, end int64
+	lap           uint64
+	entries       []Entry
+}
+
+// readFile reads the frames of a file's latest lap. An invalid block before one of them is damaged, because only the last
+// write can be torn.
+func (r *reader) readFile(f openedFile) error {
+	size, err := f.Size()
+	if err != nil {
+		return err
+	}
+	if r.isExpected && (f.first.position > 0 || len(f.first.entries) == 0) {
+		r.damage = append(r.damage, fmt.Errorf("%s has lost its first block", f.Name()))
+	}
+	var durableSize int64
+	for next, end := f.first, f.first.position; len(next.entries) > 0 && next.lap == f.first.lap; {
+		if next.position > end {
+			r.damage = append(r.damage, fmt.Errorf("%s: bytes %d to %d are damaged", f.Name(), end, next.position))
+		}
+		if first := &next.entries[0]; first.Token == 0 {
+			durableSize, next.entries = first.Position, next.entries[1:]
+		}
+		if err := r.add(&next); err != nil {
+			return err
+		}
+		end = next.end
+		if next, err = nextFrame(f, end); err != nil {
+			return err
+		}
+	}
+	if size < durableSize {
+		r.damage = append(r.damage, fmt.Errorf("%s was shortened from %d bytes or more to %d", f.Name(), durableSize, size))
+	}
+	return nil
+}
+
+func (r *reader) add(f *frame) error {
+	r.chunk = append(r.chunk, f.entries...)
+	if r.bytes += int(f.end - f.position); r.bytes < chunkBytes {
+		return nil
+	}
+	return r.endChunk()
+}
+
+func (r *reader) endChunk() error {
+	all := r.chunk
+	r.chunk, r.bytes = nil, 0
 	slices.SortFunc(all, func(a, b Entry) int {
 		return cmp.Or(compareSegments(&a, &b), cmp.Compare(a.Position, b.Position))
 	})
+	var segments [][]Entry
 	for len(all) > 0 {
 		n := 1
 		for n < len(all) && compareSegments(&all[0], &all[n]) == 0 {
 			n++
 		}
-		c.Segments, all = append(c.Segments, all[:n:n]), all[n:]
+		segments, all = append(segments, all[:n:n]), all[n:]
 	}
-	return c, nil
+	return r.visit(segments)
 }
 
 func compareSegments(a, b *Entry) int {
@@ -61,38 +142,22 @@ func compareSegments(a, b *Entry) int {
 		cmp.Compare(a.TP.Partition, b.TP.Partition), cmp.Compare(a.Segment, b.Segment))
 }
 
-// readFile returns the entries of a file's latest lap. After an invalid block it searches the next frame: one of the same
-// lap shows that the block was damaged, and not the end of the last write.
-func (c *Contents) readFile(f vfs.File) (all []Entry, _ error) {
-	var latest uint64
-	invalid := int64(-1)
-	for position := int64(0); ; {
-		frame, err := readFrame(f, position)
+// nextFrame returns the first whole frame at or after a position.
+func nextFrame(f vfs.File, position int64) (frame, error) {
+	for ; ; position += blockBytes {
+		b, err := readFrame(f, position)
 		if errors.Is(err, io.EOF) {
-			return all, nil
+			return frame{}, nil
 		}
 		if err != nil {
-			return nil, err
+			return frame{}, err
 		}
-		lap, entries, ok := uint64(0), []Entry(nil), false
-		if frame != nil {
-			lap, entries, ok = parseFrame(frame)
-		}
-		if !ok {
-			if invalid < 0 {
-				invalid = position
-			}
-			position += blockBytes
+		if b == nil {
 			continue
 		}
-		if len(entries) == 0 || len(all) > 0 && lap != latest {
-			return all, nil
+		if lap, entries, ok := parseFrame(b); ok {
+			return frame{position, position + int64(wholeBlocks(len(b))), lap, entries}, nil
 		}
-		if invalid >= 0 && len(all) > 0 {
-			c.Damage = append(c.Damage, fmt.Errorf("%s: bytes %d to %d are damaged", f.Name(), invalid, position))
-		}
-		all, latest, invalid = append(all, entries...), lap, -1
-		position += int64(wholeBlocks(len(frame)))
 	}
 }
 
@@ -113,72 +178,4 @@ func readFrame(f vfs.File, position int64) ([]byte, error) {
 		return nil, nil
 	}
 	return frame, err
-}
-
-// entryFate says what the entries of a segment mean for the files as they are now.
-type entryFate uint8
-
-const (
-	obsolete entryFate = iota // the segment was synced, or removed on purpose
-	applies                   // the segment may lack the entries
-	foreign                   // another server has opened the log, and may have written other records
-)
-
-// path returns the name of the log file that an entry is a part of.
-func (e *Entry) path(dir string) string {
-	return dir + "/" + e.TP.String() + "/" + segment.FileName(e.Segment, segment.LogSuffix)
-}
-
-// fate compares an entry with its log's folder.
-func (e *Entry) fate(fsys vfs.FS, dir string) (entryFate, error) {
-	folder := dir + "/" + e.TP.String()
-	names, err := fsys.ReadDir(folder)
-	if errors.Is(err, fs.ErrNotExist) {
-		return obsolete, nil
-	}
-	if err != nil {
-		return obsolete, err
-	}
-	token, segments := partlog.Inventory(names)
-	switch {
-	case !slices.Contains(segments, e.Segment):
-		return obsolete, nil
-	case token == e.Token && slices.Max(segments) == e.Segment:
-		return applies, nil
-	case token != 0:
-		return obsolete, nil
-	}
-	id, err := partlog.ReadMetadata(fsys, folder)
-	if err != nil || id != e.TopicID || id == (ids.TopicID{}) {
-		return obsolete, err
-	}
-	return foreign, nil
-}
-
-// joined returns the entries of a segment without overlaps, and with adjacent ones combined.
-func joined(entries []Entry) (runs []Entry) {
-	for _, e := range entries {
-		n := len(runs)
-		if n == 0 || e.Position > runs[n-1].end() {
-			runs = append(runs, e)
-		} else if last := &runs[n-1]; e.end() > last.end() {
-			last.Data = append(last.Data, e.Data[last.end()-e.Position:]...)
-		}
-	}
-	return runs
-}
-
-func (e *Entry) end() int64 { return e.Position + int64(len(e.Data)) }
-
-// patches returns what must be written to a segment of the given size, for its entries that apply. `detached` are those
-// after a gap, which only damage or a truncation leaves.
-func patches(entries []Entry, size int64) (fitting, detached []Entry) {
-	runs := joined(entries)
-	for i := range runs {
-		if runs[i].Position > size {
-			return runs[:i], runs[i:]
-		}
-		size = max(size, runs[i].end())
-	}
-	return runs, nil
 }

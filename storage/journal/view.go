@@ -34,16 +34,19 @@ func (v *View) Pending(dir string) (*Pending, error) {
 	if p := v.dirs[dir]; p != nil {
 		return p, nil
 	}
-	c, err := Read(v.FS, dir)
+	p := &Pending{patches: map[string][]Entry{}}
+	c, err := read(v.FS, dir, func(segments [][]Entry) error {
+		for _, entries := range segments {
+			if err := p.add(v.FS, dir, entries); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
 	if err != nil {
 		return nil, err
 	}
-	p := &Pending{Damage: c.Damage, patches: map[string][]Entry{}}
-	for _, entries := range c.Segments {
-		if err := p.add(v.FS, dir, entries); err != nil {
-			return nil, err
-		}
-	}
+	p.Damage = c.damage
 	v.dirs[dir] = p
 	return p, nil
 }
@@ -52,7 +55,7 @@ func (p *Pending) add(fsys vfs.FS, dir string, entries []Entry) error {
 	if fate, err := entries[0].fate(fsys, dir); err != nil || fate != applies {
 		return err
 	}
-	name := entries[0].path(dir)
+	name := filepath.Clean(entries[0].path(dir))
 	f, err := fsys.OpenFile(name, 0)
 	if err != nil {
 		return err
@@ -62,13 +65,17 @@ func (p *Pending) add(fsys vfs.FS, dir string, entries []Entry) error {
 	if err != nil {
 		return err
 	}
+	earlier := p.patches[name]
+	if n := len(earlier); n > 0 {
+		size = max(size, earlier[n-1].end())
+	}
 	fitting, _ := patches(entries, size)
 	differing, err := lacking(f, fitting)
 	for _, e := range differing {
 		p.Bytes += int64(len(e.Data))
 	}
 	if len(differing) > 0 {
-		p.patches[filepath.Clean(name)] = differing
+		p.patches[name] = joined(append(earlier, differing...))
 	}
 	return err
 }

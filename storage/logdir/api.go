@@ -73,6 +73,8 @@ type Options struct {
 	// ClusterID and NodeID must match meta.properties; an empty ClusterID accepts any.
 	ClusterID string
 	NodeID    ids.NodeID
+	// Incarnation is the id with which this process registers its broker.
+	Incarnation ids.UUID
 	// OnFailure is called once per directory, on a new goroutine, when its I/O fails
 	// after Open. May be nil.
 	OnFailure func(dir string, id ids.DirectoryID, err error)

@@ -4,44 +4,110 @@ import (
 	"cmp"
 	"errors"
 	"slices"
+	"sync"
 
 	"github.com/gregorbroker/gregor/internal/parallel"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/journal"
 	"github.com/gregorbroker/gregor/storage/logdir/retired"
 	"github.com/gregorbroker/gregor/storage/partlog"
+	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
 // parallelCheckpointSyncs leaves a disk room for the commits of its journal.
 const parallelCheckpointSyncs = 4
 
-// replayJournal completes the segments after a crash. It must run before the partitions are listed.
-func (s *Set) replayJournal(d *Dir) error {
-	warn := func(tp ids.TopicPartition, msg string, err error) {
-		if s.o.Env.Warn != nil {
-			s.o.Env.Warn(tp, msg, err)
-		}
-	}
-	return journal.Replay(journal.ReplayOptions{
+// replayJournal completes the segments after a crash. `names` are the entries of the directory.
+func (s *Set) replayJournal(d *Dir, names []vfs.Entry, watermarks Offsets) (err error) {
+	strays := map[partlog.Place]string{}
+	folders := sync.OnceValues(func() (map[ids.TopicIDPartition]bool, error) { return d.identifyFolders(names) })
+	d.recovered, err = journal.Replay(journal.ReplayOptions{
 		FS: d.fs, Dir: d.Path, Parallel: s.o.Parallel,
+		// A folder that is deleted on purpose is first renamed, and stays until the checkpoints no longer name it.
+		IsLost: func(tp ids.TopicPartition, id ids.TopicID) (bool, error) {
+			if watermarks[tp] == 0 && d.recovery[tp] == 0 {
+				return false, nil
+			}
+			exists, err := folders()
+			return !exists[ids.TopicIDPartition{Topic: id, Partition: tp.Partition}], err
+		},
 		SetAside: func(entries []journal.Entry) error {
-			path := d.newPath(entries[0].TP, retired.StraySuffix)
+			key := entries[0].Place
+			if key.Position = 0; strays[key] == "" {
+				strays[key] = d.newPath(key.TP, retired.StraySuffix)
+				d.retired.strays.add(strays[key])
+				s.warn(key.TP, "records of the journal were set aside, because the journal is damaged, the partition's directory "+
+					"is missing, or another server has opened it after a crash: if no other replica has them, read them with "+
+					"'gregor dump'; then delete the directory", errors.New(strays[key]))
+			}
 			for _, e := range entries {
-				if err := partlog.KeepAside(d.fs, path, e.Place, e.Data); err != nil {
+				if err := partlog.KeepAside(d.fs, strays[key], e.Place, e.Data); err != nil {
 					return err
 				}
 			}
-			warn(entries[0].TP, "records of the journal were set aside, because the journal is damaged, or another server "+
-				"has opened the log after a crash: if no other replica has them, read them with 'gregor dump'; then "+
-				"delete the directory", errors.New(path))
 			return nil
 		},
 		OnSynced: func(tp ids.TopicPartition) { d.replayed.Store(d.Path+"/"+tp.String(), nil) },
-		Warn: func(err error) {
-			warn(ids.TopicPartition{}, "the journal is damaged, so the latest records of some partitions may be "+
-				"missing on this broker: check the disk, and write them again unless other replicas have them", err)
-		},
 	})
+	if d.clean { // another server has run here since the crash
+		d.recovered = journal.Recovery{}
+	}
+	for _, damage := range d.recovered.Damage {
+		s.warn(ids.TopicPartition{}, "the journal is damaged, so the latest records of some partitions may be "+
+			"missing on this broker: check the disk, and write them again unless other replicas have them", damage)
+	}
+	return err
+}
+
+func (s *Set) warn(tp ids.TopicPartition, msg string, err error) {
+	if s.o.Env.Warn != nil {
+		s.o.Env.Warn(tp, msg, err)
+	}
+}
+
+// identifyFolders returns the replicas that have a folder under any name.
+func (d *Dir) identifyFolders(names []vfs.Entry) (map[ids.TopicIDPartition]bool, error) {
+	exists := map[ids.TopicIDPartition]bool{}
+	for _, e := range names {
+		tp, _, ok := retired.ParseName(e.Name)
+		if !ok || !e.IsDir {
+			continue
+		}
+		id, err := partlog.ReadMetadata(d.fs, d.Path+"/"+e.Name)
+		if err != nil {
+			return nil, err
+		}
+		exists[ids.TopicIDPartition{Topic: id, Partition: tp.Partition}] = true
+	}
+	return exists, nil
+}
+
+// Survived returns the previous process of this broker, if it has crashed and all online directories have the records that
+// it has synced. Otherwise the result is zero.
+func (s *Set) Survived() (incarnation ids.UUID) {
+	for i, d := range s.OnlineDirs() {
+		if i > 0 && d.recovered.Survived != incarnation {
+			return ids.UUID{}
+		}
+		incarnation = d.recovered.Survived
+	}
+	return incarnation
+}
+
+// JournalDamage describes the first damage that Open has found in the journal. It is "" if there was none.
+func (d *Dir) JournalDamage() string {
+	if len(d.recovered.Damage) == 0 {
+		return ""
+	}
+	return d.recovered.Damage[0].Error()
+}
+
+// verifyJournal notices that somebody has removed or shortened the journal's files.
+func (s *Set) verifyJournal(d *Dir) {
+	if err := d.Journal.Verify(); err != nil {
+		s.warn(ids.TopicPartition{}, "the journal is created again; no record is lost unless the machine fails meanwhile: "+
+			"let no other program change the files of a log directory", err)
+	}
 }
 
 // newJournal returns an empty journal. Its two files take at most half of the disk's reserve.
@@ -52,6 +118,7 @@ func (s *Set) newJournal(d *Dir, diskBytes int64) *journal.Journal {
 	}
 	return journal.New(journal.Options{
 		FS: d.fs, Dir: d.Path, FileBytes: fileBytes, OnFailure: func(err error) { s.FailDir(d, err) },
+		Incarnation: s.o.Incarnation,
 		SyncLogs: func(logs []*partlog.Log) error {
 			logs = slices.DeleteFunc(logs, func(l *partlog.Log) bool { return !l.IsJournaled() })
 			return cmp.Or(d.syncLogs(logs, min(s.o.Parallel, parallelCheckpointSyncs)), d.Err())

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 	"weak"
 
 	"github.com/gregorbroker/gregor/internal/bubble"
@@ -90,6 +91,7 @@ type Dir struct {
 	cordoned      atomic.Bool
 	partitions    atomic.Int64 // number of partitions, including copies
 
+	recovered      journal.Recovery
 	replayed       sync.Map             // the folders that the replay of the journal has synced one by one, until they are opened
 	renamedAtStart []ids.TopicPartition // the partitions of folders with a suffix, until Open returns
 
@@ -195,7 +197,9 @@ func Open(o Options) (*Set, error) {
 		}
 		if err != nil {
 			s.FailDir(d, err)
+			continue
 		}
+		d.Journal.Checkpoint(func(time.Duration) bool { return true }) // creates its files
 	}
 	if len(s.OnlineDirs()) == 0 {
 		s.unlock()
@@ -259,6 +263,13 @@ func (s *Set) openDir(d *Dir) error {
 			return err
 		}
 	}
+	names, err := d.fs.ReadDir(d.Path)
+	if err == nil {
+		err = d.checkLinks(names) // before anything is removed
+	}
+	if err != nil {
+		return err
+	}
 	if d.clean, d.epoch, err = takeClean(d.fs, d.Path); err != nil {
 		return err
 	}
@@ -274,12 +285,10 @@ func (s *Set) openDir(d *Dir) error {
 			d.fs.FS = vfs.KeepMovable(d.fs.FS)
 		}
 	}
-	if err := s.replayJournal(d); err != nil {
+	if err := s.replayJournal(d, names, saved); err != nil {
 		return err
 	}
-	if err := s.list(d); err != nil {
-		return err
-	}
+	s.list(d, names)
 	for tp := range saved {
 		if s.found[tp] != d { // the partition was deleted shortly before a crash
 			s.deleted[tp] = d
@@ -312,18 +321,27 @@ func (s *Set) readCheckpoint(d *Dir, name string) Offsets {
 		return o
 	}
 	d.clean = false
-	if s.o.Env.Warn != nil {
-		s.o.Env.Warn(ids.TopicPartition{}, "a checkpoint is invalid and is ignored", err)
-	}
+	s.warn(ids.TopicPartition{}, "a checkpoint is invalid and is ignored", err)
 	return Offsets{}
 }
 
-// list finds the partitions by the names of their directories.
-func (s *Set) list(d *Dir) error {
-	names, err := d.fs.ReadDir(d.Path)
-	if err != nil {
-		return err
+// checkLinks returns an error if the folder of a partition is a link to a disk that is not mounted. The partition must
+// count neither as empty nor as deleted.
+func (d *Dir) checkLinks(names []vfs.Entry) error {
+	for _, e := range names {
+		tp, suffix, ok := retired.ParseName(e.Name)
+		if !ok || e.IsDir || suffix != "" {
+			continue
+		}
+		if _, err := d.fs.Stat(d.Path + "/" + e.Name); err != nil {
+			return fmt.Errorf("the directory of partition %s is a link whose target is missing: restore the target or remove the link: %w", tp, err)
+		}
 	}
+	return nil
+}
+
+// list finds the partitions by the names of their directories.
+func (s *Set) list(d *Dir, names []vfs.Entry) {
 	// Without its checkpoints the broker cannot tell whether its logs are complete, so the controller must compare them with others.
 	for _, file := range []string{RecoveryFile, ReplicationFile} {
 		if !slices.ContainsFunc(names, func(e vfs.Entry) bool { return e.Name == file }) {
@@ -332,12 +350,6 @@ func (s *Set) list(d *Dir) error {
 	}
 	for _, e := range names {
 		tp, suffix, ok := retired.ParseName(e.Name)
-		if ok && !e.IsDir && suffix == "" {
-			// The target of a link may be on a disk that is not mounted. The partition must not count as empty.
-			if _, err := d.fs.Stat(d.Path + "/" + e.Name); err != nil {
-				return fmt.Errorf("the directory of partition %s is a link whose target is missing: restore the target or remove the link: %w", tp, err)
-			}
-		}
 		if !ok || !e.IsDir || tp.Topic == ids.MetadataTopic {
 			continue
 		}
@@ -364,7 +376,6 @@ func (s *Set) list(d *Dir) error {
 			s.foundFuture(tp, &future{dir: d, path: d.Path + "/" + e.Name})
 		}
 	}
-	return nil
 }
 
 // Err returns the error that took the directory offline, or nil.

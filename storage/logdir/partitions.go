@@ -135,6 +135,10 @@ func (s *Set) openIn(d *Dir, tp ids.TopicPartition, path string, id, onDisk ids.
 	}
 	o.HighWatermark = s.watermark[tp]
 	s.mu.Unlock()
+	isCopy := path != d.Path+"/"+tp.String()
+	if d.recovered.WasOpen && c != nil && c.Sync && !isCopy {
+		o.SyncedEnd = o.HighWatermark // see encodeLines
+	}
 	if !lies && old != nil && old.Err() == nil {
 		err := s.unlessStalled(old, func() error {
 			if err := s.checkpointWatermarks(old, nil); err != nil {

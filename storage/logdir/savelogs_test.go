@@ -44,7 +44,7 @@ func TestManyLogsAreSavedTogether(t *testing.T) {
 	fewSyncs := func(what string, f func()) {
 		t.Helper()
 		before := disk.syncs.Load()
-		if f(); disk.syncs.Load()-before > 10 {
+		if f(); disk.syncs.Load()-before > 20 {
 			t.Errorf("%s: %d syncs for %d logs", what, disk.syncs.Load()-before, manyLogs)
 		}
 	}

@@ -106,7 +106,11 @@ func encodeLines(lines []watermarkLine, hw HighWatermarks) []byte {
 		if l.log == nil || hw == nil {
 			continue
 		}
-		if off, ok := hw(l.tp); ok && off != l.offset {
+		off, ok := hw(l.tp)
+		if durable, isDue := l.log.SyncDue(); isDue {
+			off = min(off, durable) // a follower that catches up has not synced; after a power cut, it has lost nothing
+		}
+		if ok && off != l.offset {
 			l.offset, l.unsaved = off, true
 		}
 	}

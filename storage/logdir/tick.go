@@ -3,11 +3,8 @@ package logdir
 import (
 	"errors"
 	"fmt"
-	"io/fs"
-	"os"
 	"slices"
 	"sync/atomic"
-	"syscall"
 
 	"github.com/gregorbroker/gregor/internal/parallel"
 	"github.com/gregorbroker/gregor/internal/workstate"
@@ -16,7 +13,6 @@ import (
 	"github.com/gregorbroker/gregor/storage/journal"
 	"github.com/gregorbroker/gregor/storage/partlog"
 	"github.com/gregorbroker/gregor/storage/segment"
-	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
 const (
@@ -32,31 +28,6 @@ const (
 	UrgentRetentionIntervalMs = 10_000
 )
 
-// ioFailure reports whether err means that the disk fails. It returns false for damaged or missing data, for a
-// closed log, for a lack of space or file descriptors, and for a file that another program has open.
-func ioFailure(err error) bool {
-	if errors.Is(err, vfs.ErrBusy) {
-		return errors.Is(err, partlog.ErrFailed) // vfs.AwaitRelease has given up, and only a restart repairs the log
-	}
-	return !errors.Is(err, segment.ErrCorrupt) && !errors.Is(err, partlog.ErrClosed) && !errors.Is(err, partlog.ErrDiskFull) &&
-		!errors.Is(err, partlog.ErrMissing) && !errors.Is(err, partlog.ErrFileUnavailable) &&
-		!errors.Is(err, partlog.ErrPolicyNeeded) && !errors.Is(err, partlog.ErrFolderRefused) && !shortage(err)
-}
-
-// DiskError reports whether a file system operation failed for another reason than a
-// lack of space or file descriptors.
-func DiskError(err error) bool {
-	var p *fs.PathError
-	var l *os.LinkError
-	return (errors.As(err, &p) || errors.As(err, &l)) && ioFailure(err)
-}
-
-// shortage reports whether a checkpoint or a rename failed for lack of space or file
-// descriptors.
-func shortage(err error) bool {
-	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) || errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
-}
-
 // Tick does the periodic work: it removes deleted directories, rolls and flushes logs, applies
 // retention, closes idle logs and reads the free space. The first argument is the current time. The
 // result is the time at which Tick must be called again. Both are in ms. Only one goroutine may call
@@ -68,6 +39,7 @@ func (s *Set) Tick(now int64, hw HighWatermarks) (next int64) {
 		if s.watchSpace(d); !adjusted.Swap(true) {
 			s.descriptors.Adjust(d.watched, d.Path+"/"+MetaFile)
 		}
+		s.verifyJournal(d)
 		awake := slices.DeleteFunc(s.inUse.list(), func(l logInUse) bool { return l.dir != d })
 		awake = s.tickLogs(d, awake, now)
 		s.saveNextBusy(d, awake, now)

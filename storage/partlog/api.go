@@ -75,8 +75,10 @@ type Options struct {
 	SnapshotEnd   ids.Offset
 	RecoveryPoint ids.Offset // from the checkpoint, or 0: all records before this offset were flushed
 	HighWatermark ids.Offset // from the checkpoint, or 0
-	CleanShutdown bool       // the directory was closed cleanly, so no recovery is needed
-	Synced        bool       // the whole file system was synced since the previous process has ended
+	// SyncedEnd is an offset before which all records were durable, perhaps only in a journal. It is 0 if none is known.
+	SyncedEnd     ids.Offset
+	CleanShutdown bool // the directory was closed cleanly, so no recovery is needed
+	Synced        bool // the whole file system was synced since the previous process has ended
 
 	// SetAside returns the path for a new directory, which gets the data that the recovery takes out of the log. If it
 	// is nil, that data is removed: the owner has made sure that none of it was committed.

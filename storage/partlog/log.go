@@ -293,10 +293,10 @@ func (l *Log) FirstSegmentBase() ids.Offset {
 }
 
 // StartToSave returns the log start offset, and whether a restart needs it from the checkpoint. Only a log
-// that is not tiered can tell its start from its oldest segment.
+// that is not tiered can tell its start from its oldest segment. A recovery that ends before the start leaves no segment.
 func (l *Log) StartToSave() (ids.Offset, bool) {
 	start := l.StartOffset()
-	return start, start > l.FirstSegmentBase() || start > 0 && l.Config().Tiered
+	return start, start > l.FirstSegmentBase() || start > 0 && (l.Config().Tiered || l.Segments() == 0)
 }
 
 // Err returns the error that stopped the log, or nil.

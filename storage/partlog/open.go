@@ -167,7 +167,7 @@ func (o *opening) completeEpochs(valid bool) (err error) {
 func (o *opening) loadSegments(names []vfs.Entry) (err error) {
 	l := o.log
 	var list listed
-	expectedEnd := o.RecoveryPoint
+	expectedEnd := max(o.RecoveryPoint, o.SyncedEnd)
 	if hasName(names, SegmentListFile) || hasName(names, privatefile.SegmentListV1) {
 		if list, err = readList(&l.dir.Dir); err != nil {
 			return err
@@ -275,7 +275,7 @@ func (o *opening) assumeUnsynced() {
 	o.log.markInUse()
 }
 
-// reportLost logs that the log ends before the recovery point.
+// reportLost logs that the log ends before an offset that it had durably reached.
 func (o *opening) reportLost(point ids.Offset) {
 	l := o.log
 	if l.end >= point {

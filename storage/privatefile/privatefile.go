@@ -20,6 +20,8 @@ const (
 
 	JournalA = "gregor-journal.a" // batches that their segments may lack after a crash; a clean stop removes both files
 	JournalB = "gregor-journal.b"
+	// Incarnation names the process that has the journal open. It exists only while both files of the journal do.
+	Incarnation = "gregor-incarnation"
 )
 
 // Files of a partition's folder.
@@ -60,7 +62,7 @@ const (
 
 // Names has all private files.
 var Names = [...][]string{
-	LogDirectory: {DeletedReplicas, LastUses, LostRecords, RemoteSegments, RemoteStore, RemoteCompared, JournalA, JournalB},
+	LogDirectory: {DeletedReplicas, LastUses, LostRecords, RemoteSegments, RemoteStore, RemoteCompared, JournalA, JournalB, Incarnation},
 	Partition:    {SegmentList, SegmentListV1, RecentBatches, TruncationMark, JournalTokenPrefix},
 	MetadataLog:  {HighWatermark, LastCommitted, RestrictionsEnforced},
 	Transient:    {Probe, MetadataProbe},

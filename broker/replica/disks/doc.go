@@ -6,7 +6,7 @@
 //	space.go  decides when a disk counts as full, and when it has space again
 //	queue.go  limits the flushes and the reads of old records that run on one disk
 //	syncs.go  makes appends durable, and runs the commits and checkpoints of the journal; shared_syncs.go serves
-//	          the logs that cannot use the journal
+//	          the logs that cannot use the journal, and sync_stats.go counts both
 //	steps.go  runs work for many partitions, in order for each, without waiting for those on a stalled disk
 //
 // # Invariants

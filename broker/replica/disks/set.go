@@ -23,6 +23,7 @@ type Disk struct {
 
 	flushes, loads jobQueue
 	syncs          syncQueue
+	meter          syncMeter
 	workers        *workers.Group
 
 	hangs     atomic.Bool  // see hangs.go

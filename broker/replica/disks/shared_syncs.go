@@ -5,7 +5,8 @@ import "github.com/gregorbroker/gregor/storage/partlog"
 // syncAlone lets a log sync its own files. The first records of a wide topic need four syncs for each partition, and would keep
 // all workers busy for seconds. So those that find a long queue share one sync of the file system. A later request
 // for such a log, as after a leader change, waits with them instead of occupying a worker.
-func (d *Disk) syncAlone(r SyncRequest) {
+func (d *Disk) syncAlone(r SyncRequest, why Bypass) {
+	d.meter.countBypass(why)
 	overflows := d.flushes.waiting() >= MaxParallelFlushes && d.mayShare(r.Log)
 	if !overflows && !d.isShared(r.Log) {
 		d.flush(r)

@@ -51,6 +51,7 @@ func (ds *Set) watchSpace(d *Disk) {
 		if f.update(seen, f.level != partlog.SpaceForAll && d.hasRoom(), ds.opts.Monotonic()) {
 			ds.spaceChanged(d, f.level)
 		}
+		d.startCheckpoints() // an idle journal may have lost its files, or have lacked the space for them
 		if !ds.opts.Workers.PauseUntil(d.refusal, spaceInterval) {
 			return
 		}

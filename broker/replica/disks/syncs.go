@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/gregorbroker/gregor/storage/journal"
 	"github.com/gregorbroker/gregor/storage/partlog"
@@ -47,8 +48,10 @@ type journaledRequest struct {
 func (d *Disk) QueueSyncs(requests ...SyncRequest) {
 	small := make([]SyncRequest, 0, 1)
 	for _, r := range requests {
-		if _, due := r.Log.FlushDue(); due || r.Log.Way() == partlog.BySync {
-			d.syncAlone(r)
+		if _, due := r.Log.FlushDue(); due {
+			d.syncAlone(r, FlushMessages)
+		} else if r.Log.Way() == partlog.BySync {
+			d.syncAlone(r, bypassOf(r.Log))
 		} else {
 			small = append(small, r)
 		}
@@ -66,6 +69,14 @@ func (d *Disk) QueueSyncs(requests ...SyncRequest) {
 	}
 }
 
+// bypassOf explains why the way of a log is partlog.BySync.
+func bypassOf(log *partlog.Log) Bypass {
+	if log.NeedsNames() {
+		return NewFiles
+	}
+	return LargeAppend
+}
+
 // commit writes one frame. It starts the next commit before it answers the requests, so that the disk is never idle for them.
 func (d *Disk) commit() {
 	q := &d.syncs
@@ -74,17 +85,22 @@ func (d *Disk) commit() {
 	q.waiting = make([]SyncRequest, 0, len(requests))
 	q.mu.Unlock()
 	added, durable, later := d.fillFrame(requests)
+	began := time.Now()
 	err := d.Journal.Commit()
+	if err == nil && len(added) > 0 {
+		bytes := 0
+		for i := range added {
+			bytes += added[i].tail.Bytes
+		}
+		d.meter.countCommit(bytes, began, time.Now())
+	}
 	q.mu.Lock()
 	q.waiting = slices.Insert(q.waiting, 0, later...)
 	if q.committing = len(q.waiting) > 0; q.committing {
 		d.workers.Schedule(d.commit)
 	}
-	if !q.checkpointing && !d.Journal.IsEmpty() {
-		q.checkpointing = true
-		d.workers.Schedule(d.checkpoint)
-	}
 	q.mu.Unlock()
+	d.startCheckpoints()
 	for _, r := range durable {
 		r.Done(nil)
 	}
@@ -104,8 +120,8 @@ func (d *Disk) fillFrame(requests []SyncRequest) (added []journaledRequest, dura
 		case partlog.Locked:
 			d.workers.Schedule(func() { d.QueueSyncs(r) }) // which waits for the lock
 			continue
-		case partlog.BySync:
-			d.syncAlone(r)
+		case partlog.BySync: // it has grown while it waited
+			d.syncAlone(r, LargeAppend)
 			continue
 		}
 		fits := d.Journal.Fits(&tail, room)
@@ -117,7 +133,7 @@ func (d *Disk) fillFrame(requests []SyncRequest) (added []journaledRequest, dura
 		case !fits && len(added) > 0:
 			return added, durable, requests[i:]
 		default: // the sync meets an error of the read again, if it lasts
-			d.syncAlone(r)
+			d.syncAlone(r, NoJournalRoom)
 		}
 	}
 	return added, durable, nil
@@ -129,7 +145,7 @@ func (d *Disk) finish(added []journaledRequest, err error) {
 		r := &added[i]
 		switch {
 		case errors.Is(err, journal.ErrNoRoom):
-			d.syncAlone(r.SyncRequest)
+			d.syncAlone(r.SyncRequest, NoJournalRoom)
 		case err != nil:
 			r.Done(err)
 		default:
@@ -145,10 +161,21 @@ func (d *Disk) finish(added []journaledRequest, err error) {
 	}
 }
 
+// startCheckpoints does nothing if they run already, or if the journal needs none.
+func (d *Disk) startCheckpoints() {
+	q := &d.syncs
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if !q.checkpointing && !d.Journal.IsEmpty() {
+		q.checkpointing = true
+		d.workers.Schedule(d.checkpoint)
+	}
+}
+
 // checkpoint frees the journal's files until they are empty.
 func (d *Disk) checkpoint() {
 	q := &d.syncs
-	for d.workers.PauseUntil(d.Journal.Full, journal.Interval) {
+	for d.workers.PauseUntil(d.Journal.Due, journal.Interval) {
 		d.Journal.Checkpoint(d.workers.Pause)
 		q.mu.Lock()
 		isEmpty := d.Journal.IsEmpty()
