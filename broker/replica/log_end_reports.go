@@ -30,15 +30,20 @@ func (m *Manager) IncompleteLogs() (ends []extensions.LogEnd) {
 // log is missing from the result, and a later call may include it.
 func (m *Manager) LogEnds() (ends []extensions.LogEnd, all bool) {
 	all = true
+	survived := m.opts.Logs.Survived()
 	m.eachReplicated(func(p *Partition, reg *image.Partition) {
 		if reg.HasLeader() || reg.IsEligible(m.opts.Node) || p.offline.Load() {
 			return
 		}
-		if end, ok := p.logEnd(reg.LeaderEpoch); ok {
-			ends = append(ends, end)
-		} else {
+		end, ok := p.logEnd(reg.LeaderEpoch)
+		if !ok {
 			all = false
+			return
 		}
+		if p.topic.settings().Log.Sync {
+			end.Survived = survived
+		}
+		ends = append(ends, end)
 	})
 	return ends, all
 }

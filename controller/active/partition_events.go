@@ -17,6 +17,8 @@ type partitionEvents struct {
 	unclean, leaderless, shrunk, disqualified affected
 	// recovered are the partitions whose unclean recovery has compared the logs of all replicas.
 	recovered affected
+	// synced are the partitions whose new leader has crashed, but is known to have all committed records.
+	synced affected
 	// unreplicated are the partitions whose only replica has failed. Their owner has accepted this, so it is no error.
 	unreplicated affected
 	// stopped are the partitions that lost a replica or their leader because a broker was stopped on purpose.
@@ -43,10 +45,10 @@ func (a *affected) add(tp ids.TopicPartition, broker ids.NodeID) {
 
 // observe records the events in one batch of a decision, and schedules the elections that they allow.
 func (c *core) observe(d *decide.Decision, topics *image.TopicsDelta, now int64) {
+	c.env(now).ObservePartitions(d, topics)
 	if topics == nil {
 		return
 	}
-	c.env(now).ObservePartitions(topics)
 	for _, t := range topics.Changed {
 		for _, p := range t.Partitions {
 			if p.Old == nil {
@@ -77,6 +79,8 @@ func (c *core) observePartition(d *decide.Decision, t *image.Topic, p image.Part
 		c.events.recovered.add(tp, is.Leader)
 	case isUncleanElection(was, is):
 		c.events.unclean.add(tp, is.Leader)
+	case len(was.LastKnownELR) > 0 && is.HasLeader() && !was.IsEligible(is.Leader):
+		c.events.synced.add(tp, is.Leader)
 	case left == ids.NoNode || byLeader && !lostLeader:
 		lost := func(id ids.NodeID) bool { return is.Has(id) && !is.IsEligible(id) && !slices.Contains(is.ISR, id) }
 		if id := firstOf(was.ELR, lost); id != ids.NoNode && len(is.ISR) <= len(was.ISR) && d.Session != nil {
@@ -126,6 +130,7 @@ func (c *core) logEvents() {
 	c.logAffected(zap.WarnLevel, "Replicas are no longer eligible as leaders, because they may have lost records", e.disqualified)
 	c.logAffected(zap.InfoLevel, "Partitions have leaders again: the logs of all replicas were compared, "+
 		"and the replicas with the longest logs were elected", e.recovered)
+	c.logAffected(zap.InfoLevel, "Partitions have leaders again: their replicas had synced all committed records before the crash", e.synced)
 	c.logAffected(zap.WarnLevel, "Unclean election: not all logs could be compared, so the new leaders may be missing acknowledged records", e.unclean)
 }
 

@@ -47,8 +47,9 @@ type unfencedSession struct {
 }
 
 type session struct {
-	epoch   int64
-	contact int64 // ms; 0: no heartbeat yet, or the session has ended
+	incarnation ids.UUID
+	epoch       int64
+	contact     int64 // ms; 0: no heartbeat yet, or the session has ended
 	// heard is set when this controller has received a heartbeat of the broker's current process.
 	heard bool
 	// refuses is set if the broker's ports have refused connections since its latest heartbeat.
@@ -97,6 +98,7 @@ type SessionUpdate struct {
 	Registered bool
 	// NewIncarnation discards the state of the broker's earlier process.
 	NewIncarnation bool
+	Incarnation    ids.UUID // valid if Registered is set
 	Removed        bool
 	// Heartbeat is set if the broker has reported MetadataOffset, OfflineDirs and LogEnds.
 	Heartbeat      bool
@@ -122,7 +124,7 @@ func NewSessions(img *image.Image, sessionMs, now int64) *Sessions {
 	l.isrs, l.Health = isrHistory{}, health.New(l.timeout)
 	img.Cluster.EachBroker(func(b *image.Broker) bool {
 		s := newSession()
-		s.epoch, s.registered = b.Epoch, ids.Offset(b.Epoch)
+		s.incarnation, s.epoch, s.registered = b.Incarnation, b.Epoch, ids.Offset(b.Epoch)
 		if b.Fenced {
 			s.fencedAt = beforeActive
 		} else {
@@ -221,7 +223,7 @@ func (l *Sessions) Apply(t *SessionUpdate, previous, last ids.Offset) {
 	}
 	s.epoch = t.Epoch
 	if t.Registered {
-		s.registered = last
+		s.incarnation, s.registered = t.Incarnation, last
 	}
 	if t.Heartbeat {
 		s.offset, s.offline = t.MetadataOffset, t.OfflineDirs

@@ -89,7 +89,7 @@ func (c *change) inSyncUntil(id ids.NodeID) commitPeriod {
 	if _, observed := history[c.key]; !observed && c.p.IsElectable(id) {
 		return latestPossiblePeriod(c.p)
 	}
-	return history.until(c.key, id)
+	return history.of(c.key, id).until
 }
 
 // logEnd returns what the registered process of a broker has reported since the partition lost its leader.

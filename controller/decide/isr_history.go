@@ -18,6 +18,8 @@ type isrHistory map[partitionKey][]replicaHistory
 type replicaHistory struct {
 	broker ids.NodeID
 	until  commitPeriod
+	// completeIn is set while only a crash keeps the replica out of the ELR. It is the incarnation that has crashed.
+	completeIn ids.UUID
 }
 
 // commitPeriod is a state of a partition in which records could be committed: it had a leader, and at least
@@ -45,9 +47,10 @@ func latestPossiblePeriod(p *image.Partition) commitPeriod {
 	return commitPeriod{p.PartitionEpoch, p.LeaderEpoch - 1}
 }
 
-// ObservePartitions tells the sessions of the changes in a batch that this controller has appended. It must be called
-// before Sessions.Apply for the same decision. The delta may be nil.
-func (e *Env) ObservePartitions(delta *image.TopicsDelta) {
+// ObservePartitions tells the sessions of the changes in a batch of a decision that this controller has appended. It must be
+// called before Sessions.Apply for that decision. The delta may be nil.
+func (e *Env) ObservePartitions(d *Decision, delta *image.TopicsDelta) {
+	defer e.forgetClearedReplicas(d)
 	if delta == nil {
 		return
 	}
@@ -60,8 +63,9 @@ func (e *Env) ObservePartitions(delta *image.TopicsDelta) {
 	for _, t := range delta.Changed {
 		minISR := e.minISR(t.New)
 		for _, p := range t.Partitions {
-			if p.Old != nil {
-				history.update(partitionKey{t.New.ID, p.Index}, p.Old, p.New, minISR)
+			if key := (partitionKey{t.New.ID, p.Index}); p.Old != nil {
+				history.update(key, p.Old, p.New, minISR)
+				e.noteCrashedReplica(d.Session, key, p.Old, p.New, minISR)
 			}
 		}
 	}
@@ -86,26 +90,29 @@ func (h isrHistory) update(key partitionKey, was, is *image.Partition, minISR in
 	for _, id := range is.Replicas {
 		former, _ := was.DirectoryOf(id)
 		present, _ := is.DirectoryOf(id)
-		until := h.until(key, id)
+		r := h.of(key, id)
+		if former != present || !keepsComplete(was, is, minISR) {
+			r.completeIn = ids.UUID{}
+		}
 		switch hasLostDisk := !is.HasLeader() && former != present; {
 		case hasLostDisk:
-			until = lostPeriod
+			r.until = lostPeriod
 		case was.IsElectable(id):
-			until = last
+			r.until = last
 		}
-		replicas = append(replicas, replicaHistory{id, until})
+		replicas = append(replicas, r)
 	}
 	h[key] = replicas
 }
 
-// until returns the last commit period in which a replica was in the ISR.
-func (h isrHistory) until(key partitionKey, id ids.NodeID) commitPeriod {
+// of returns what is known about a replica.
+func (h isrHistory) of(key partitionKey, id ids.NodeID) replicaHistory {
 	for _, r := range h[key] {
 		if r.broker == id {
-			return r.until
+			return r
 		}
 	}
-	return unknownPeriod
+	return replicaHistory{broker: id, until: unknownPeriod}
 }
 
 // noteIncomplete records which replicas a broker reports as incomplete. Their files may be an old copy.
@@ -114,7 +121,7 @@ func (h isrHistory) noteIncomplete(id ids.NodeID, ends []extensions.LogEnd) {
 		replicas := h[partitionKey{end.Topic, end.Partition}]
 		i := slices.IndexFunc(replicas, func(r replicaHistory) bool { return r.broker == id })
 		if i >= 0 && end.Incomplete {
-			replicas[i].until = lostPeriod
+			replicas[i] = replicaHistory{broker: id, until: lostPeriod}
 		}
 	}
 }

@@ -290,7 +290,7 @@ func (e *Env) apply(t failer, d Decision) {
 	if e.PartitionIndex != nil {
 		e.PartitionIndex().Update(e.Image.Topics, delta.Topics())
 	}
-	e.ObservePartitions(delta.Topics())
+	e.ObservePartitions(&d, delta.Topics())
 	e.Sessions.Apply(d.Session, first-1, e.NextOffset-1)
 	e.Sessions.NoteTransfers(&d, e.NextOffset-1, e.Now)
 }

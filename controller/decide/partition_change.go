@@ -104,7 +104,9 @@ func (c *change) elect() (leader ids.NodeID, lossy bool) {
 			return candidates[i], false
 		}
 	}
-	leader = ids.NoNode
+	if leader = c.syncedLeader(); leader != ids.NoNode {
+		return leader, false
+	}
 	if c.needsRecovery() {
 		if s := c.source(); len(s.Brokers) > 0 {
 			return c.returnedLeader(s)
@@ -191,9 +193,9 @@ func (c *change) applyElection(r *records.PartitionChangeRecord) {
 		return
 	}
 	r.Leader = leader
-	if i := slices.Index(c.elr, leader); i >= 0 {
+	if isClean := leader != ids.NoNode && !lossy; isClean && len(c.isr) == 0 || slices.Contains(c.elr, leader) {
 		c.isr = []ids.NodeID{leader}
-		c.elr = slices.Delete(slices.Clone(c.elr), i, i+1)
+		c.elr = without(c.elr, leader)
 	}
 	if lossy {
 		// The other replicas may have records that the new leader lacks. They rejoin the ISR

@@ -44,7 +44,8 @@ func RegisterBroker(e *Env, req *kmsg.BrokerRegistrationRequest) (Decision, erro
 		d.Atomic = len(d.Records) < MaxRecords
 	}
 	d.add(rec, e.mv().RegisterBrokerVersion())
-	d.Session = &SessionUpdate{Broker: rec.BrokerID, Epoch: rec.BrokerEpoch, Registered: true, NewIncarnation: !again, Fenced: rec.Fenced}
+	d.Session = &SessionUpdate{Broker: rec.BrokerID, Epoch: rec.BrokerEpoch, Registered: true, NewIncarnation: !again, Fenced: rec.Fenced,
+		Incarnation: req.IncarnationID}
 	resp.BrokerEpoch = rec.BrokerEpoch
 	d.Reply = resp
 	return d, nil

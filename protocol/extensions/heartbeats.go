@@ -32,7 +32,13 @@ type LogEnd struct {
 	// RecentEpochs are the first records of the log's last epochs, as far as they are not known to be committed. The
 	// record before the first of them precedes them in the list, if the log has it.
 	RecentEpochs []ids.OffsetAndEpoch
+	// Survived is the broker's previous incarnation, if the log has all records that counted on this replica when that
+	// process crashed. Otherwise it is zero, as for a topic without fsync.
+	Survived ids.UUID
 }
+
+// SurvivedTag has the incarnation of which the entries of LogEndsTag with the flag 2 have all synced records.
+var SurvivedTag = Tag[ids.UUID]{number: 1_000_400}
 
 // RecentEpochsTag maps indexes in LogEndsTag to the epochs that begin at or after that log's stored high watermark,
 // and to the epoch before them.
@@ -41,7 +47,8 @@ var RecentEpochsTag = Tag[map[int][]ids.OffsetAndEpoch]{number: 1_000_086}
 // Equal reports whether all fields are equal.
 func (e LogEnd) Equal(o LogEnd) bool {
 	samePartition := e.Topic == o.Topic && e.Partition == o.Partition && e.LeaderEpoch == o.LeaderEpoch
-	return samePartition && e.End == o.End && e.Incomplete == o.Incomplete && slices.Equal(e.RecentEpochs, o.RecentEpochs)
+	sameState := e.End == o.End && e.Incomplete == o.Incomplete && e.Survived == o.Survived
+	return samePartition && sameState && slices.Equal(e.RecentEpochs, o.RecentEpochs)
 }
 
 // SetLogEnds adds log ends to a BrokerHeartbeat request.
@@ -56,22 +63,32 @@ func SetLogEnds(tags *kmsg.Tags, ends []LogEnd) {
 	if len(epochs) > 0 {
 		RecentEpochsTag.Set(tags, epochs)
 	}
+	if i := slices.IndexFunc(ends, func(e LogEnd) bool { return e.Survived != ids.UUID{} }); i >= 0 {
+		SurvivedTag.Set(tags, ends[i].Survived)
+	}
 }
 
 // GetLogEnds is the inverse of SetLogEnds.
 func GetLogEnds(tags *kmsg.Tags) []LogEnd {
 	ends, _ := LogEndsTag.Get(tags)
 	epochs, _ := RecentEpochsTag.Get(tags)
+	survived, _ := SurvivedTag.Get(tags)
 	for i := range ends {
 		ends[i].RecentEpochs = epochs[i]
+		if ends[i].Survived == hasSurvived {
+			ends[i].Survived = survived
+		}
 	}
 	return ends
 }
 
+// hasSurvived stands for the value of SurvivedTag until GetLogEnds has read it.
+var hasSurvived = ids.UUID{1}
+
 // logEndSize is the size of an encoded LogEnd in bytes.
 const logEndSize = 16 + 4 + 4 + 4 + 8 + 1
 
-// encodeLogEnds writes one entry for each log. The flag 1 means Incomplete.
+// encodeLogEnds writes one entry for each log. The flag 1 means Incomplete, and 2 that Survived is set.
 //
 //	uuid topic | int32 partition | int32 leader epoch | int32 epoch of the last record | int64 log end | int8 flags
 func encodeLogEnds(ends []LogEnd) []byte {
@@ -86,6 +103,9 @@ func encodeLogEnds(ends []LogEnd) []byte {
 		if e.Incomplete {
 			flags = 1
 		}
+		if e.Survived != (ids.UUID{}) {
+			flags |= 2
+		}
 		b = append(b, flags)
 	}
 	return b
@@ -99,8 +119,12 @@ func decodeLogEnds(data []byte) ([]LogEnd, error) {
 	for i := range ends {
 		ends[i] = LogEnd{
 			Topic: r.Uuid(), Partition: r.Int32(), LeaderEpoch: ids.LeaderEpoch(r.Int32()),
-			End:        ids.OffsetAndEpoch{Epoch: ids.LeaderEpoch(r.Int32()), Offset: ids.Offset(r.Int64())},
-			Incomplete: r.Int8()&1 != 0,
+			End: ids.OffsetAndEpoch{Epoch: ids.LeaderEpoch(r.Int32()), Offset: ids.Offset(r.Int64())},
+		}
+		flags := r.Int8()
+		ends[i].Incomplete = flags&1 != 0
+		if flags&2 != 0 {
+			ends[i].Survived = hasSurvived
 		}
 	}
 	return ends, nil

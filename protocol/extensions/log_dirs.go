@@ -12,6 +12,8 @@ var (
 	StraysTag = Tag[Strays]{number: 1_000_030}
 	// LossesTag comes with StraysTag, if the directory lacks records.
 	LossesTag = Tag[[]Loss]{number: 1_000_031}
+	// JournalTag comes with StraysTag, and describes the directory's journal.
+	JournalTag = Tag[JournalInfo]{number: 1_000_401}
 	// VolumeTag describes the directory's file system.
 	VolumeTag = Tag[VolumeInfo]{number: 1_000_037}
 	// StoreStatsTag is absent if the broker has no remote store.
@@ -42,6 +44,14 @@ type Loss struct {
 
 func (l Loss) String() string {
 	return fmt.Sprintf("offsets %d to %d of %s-%d", l.From, l.To-1, l.Topic, l.Partition)
+}
+
+// JournalInfo describes the journal of a log directory.
+type JournalInfo struct {
+	// CommitMs is the median time of its recent commits, or 0 if there are too few.
+	CommitMs int64 `json:"commitMs"`
+	// Damage is the first damage that the broker has found at its start, or "".
+	Damage string `json:"damage,omitempty"`
 }
 
 // VolumeInfo names a file system, and has the bytes that the broker is about to free there.

@@ -116,7 +116,7 @@ func (c *controller) do(command func(*decide.Env) (decide.Decision, error), repl
 	}
 	after := c.env()
 	after.Image = img
-	after.ObservePartitions(delta.Topics())
+	after.ObservePartitions(&d, delta.Topics())
 	c.sessions.Apply(d.Session, first-1, c.next-1)
 	c.sessions.NoteTransfers(&d, c.next-1, c.s.monotonic())
 	afterCommit := func() { reply(d.Reply, err) }

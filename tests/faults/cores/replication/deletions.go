@@ -105,6 +105,7 @@ func (c *checker) deleting(id partitionID, before ids.Offset) (confirmed func(st
 
 // returned is called when a leader has records whose deletion was confirmed. This may only happen after a broker became
 // the leader and was killed before it learned that, while no other replica was in sync: it has not saved its log start.
+// The same holds for a follower that is elected after a crash.
 func (c *checker) returned(n *node, id partitionID, start ids.Offset) {
 	h := c.history(id)
 	if !h.recovering {

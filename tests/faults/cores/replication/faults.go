@@ -170,6 +170,8 @@ const (
 	BackdatedSessionEnded
 	ResignedInsteadOfFencing
 	ResignedForSlowLink
+	LostJournal
+	SyncedReplicaElected
 	faultCount
 )
 
@@ -187,7 +189,7 @@ var faultNames = [faultCount]string{"a message stalls", "a connection breaks", "
 	"all brokers fail while a replica has a later epoch at a committed offset",
 	"the combined node of the active controller fails", "a deposed controller decides on a heartbeat",
 	"a backdated session ends", "a controller resigns instead of fencing the other voters",
-	"a controller resigns because its link is slow",
+	"a controller resigns because its link is slow", "a journal is lost in a power cut", "a replica is elected for its syncs",
 }
 
 func (f Fault) String() string { return faultNames[f] }
@@ -208,6 +210,7 @@ func (s *simulation) scheduleFaults() {
 		{p.stops, 2000, 10_000, func() { s.stop(s.victim()) }},
 		{p.powerCuts, 2000, 12_000, func() { s.cutPower(s.victim()) }},
 		{p.flushed, 10_000, 30_000, s.cutAllPower},
+		{p.secondFaults, 1000, 5000, s.cutPowerWithSecondFault},
 		{p.flushed, 100, 2000, func() { s.inspectDisk(s.victim()) }},
 		{p.pauses, 1000, 10_000, func() { s.pause(s.victim(), s.between(100, s.plan.longestPause)) }},
 		{p.partitioned, 1000, 8000, s.partition},

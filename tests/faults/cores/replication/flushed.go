@@ -1,7 +1,11 @@
 package replication
 
 import (
+	"errors"
+	"io/fs"
+
 	"github.com/gregorbroker/gregor/storage/partlog"
+	"github.com/gregorbroker/gregor/storage/privatefile"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
@@ -13,6 +17,43 @@ import (
 func (s *simulation) cutAllPower() {
 	for _, n := range s.nodes {
 		s.cutPower(n)
+	}
+}
+
+// cutPowerWithSecondFault cuts the power of all brokers. One may lose its journal, and each may return only after the
+// controller has stopped waiting for it.
+func (s *simulation) cutPowerWithSecondFault() {
+	if !s.allInSync() || !s.chance(0.3) {
+		return
+	}
+	victim := s.victim()
+	for _, n := range s.nodes {
+		s.log("broker %d loses power", n.id)
+		n.losePower()
+		if n == victim && s.chance(0.5) {
+			n.loseJournal()
+		}
+		s.after(oneOf(s, s.between(10, 6000), s.between(15_000, 20_000)), n.boot)
+	}
+}
+
+// losePower ends a process and removes everything that it has not synced.
+func (n *node) losePower() { n.kill(n.disk.CrashClone(0, n.s.rnd)) }
+
+// loseJournal removes or empties the files of a stopped broker's journal.
+func (n *node) loseJournal() {
+	n.s.log("broker %d loses its journal", n.id)
+	n.s.hit(LostJournal)
+	n.lostTail = true
+	removes := n.s.chance(0.5)
+	for _, name := range []string{"/data/" + privatefile.JournalA, "/data/" + privatefile.JournalB} {
+		err := n.disk.Remove(name)
+		if !removes {
+			err = partlog.ReplaceFile(n.disk, name, nil)
+		}
+		if err = errors.Join(err, n.disk.SyncDir("/data")); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			fail("broker %d: %v", n.id, err)
+		}
 	}
 }
 

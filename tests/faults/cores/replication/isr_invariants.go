@@ -30,7 +30,12 @@ func (c *checker) decided(before, after *image.Image) {
 			if old == nil || old.Partitions[i] == p {
 				continue
 			}
-			if was := old.Partitions[i]; p.PartitionEpoch <= was.PartitionEpoch || p.LeaderEpoch < was.LeaderEpoch {
+			was := old.Partitions[i]
+			if p.HasLeader() && !was.IsEligible(p.Leader) && !isMember(was.ISR, p.Leader) && !p.Recovering {
+				c.s.hit(SyncedReplicaElected)
+				c.history(partitionID{t.ID, int32(i)}).recovering = true // only leaders save a log start at once
+			}
+			if p.PartitionEpoch <= was.PartitionEpoch || p.LeaderEpoch < was.LeaderEpoch {
 				fail("the epochs of %s-%d do not rise: %+v follows %+v", t.Name, i, *p, *was)
 			}
 		}

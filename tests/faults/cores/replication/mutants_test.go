@@ -160,6 +160,14 @@ var durabilityMutants = []mutant.Mutant{
 		File: "storage/journal/journal.go",
 		Old:  "	return f.Sync()\n",
 		New:  "	if MUTANT {\n		return nil\n	}\n	return f.Sync()\n"}}},
+	{Name: "a lost journal counts as intact", Edits: []mutant.Edit{{
+		File: "storage/journal/replay.go",
+		Old:  "	if r.hasSetAside || len(c.damage) > 0 {",
+		New:  "	if r.hasSetAside || len(c.damage) > 0 && !MUTANT {"}}},
+	{Name: "a crashed replica stays complete while others commit", Edits: []mutant.Edit{{
+		File: "controller/decide/synced_replicas.go",
+		Old:  "	return len(is.ISR) < min(",
+		New:  "	return MUTANT || len(is.ISR) < min("}}},
 	{Name: "a checkpoint of the journal syncs no segment", Edits: []mutant.Edit{{
 		File: "storage/journal/checkpoint.go",
 		Old:  "	for len(logs) > 0 &&",

@@ -127,13 +127,14 @@ func (n *node) boot() {
 	n.fs = vfs.NewFaulty(n.disk)
 	// The order of the folders' names decides which blocks a power cut loses.
 	names := rand.NewChaCha8([32]byte{byte(n.id), byte(n.life), byte(n.life >> 8)})
-	logs, err := logdir.Open(logdir.Options{FS: n.fs, Dirs: []string{"/data"}, Env: env, ClusterID: "sim", NodeID: n.id, Parallel: 1, Random: names})
+	n.incarnation = ids.UUID{13: byte(n.id), 14: byte(n.life), 15: byte(n.life >> 8)}
+	copy(n.incarnation[:], extensions.GregorPrefix) // the controller waits only for the log ends of gregor's brokers
+	logs, err := logdir.Open(logdir.Options{FS: n.fs, Dirs: []string{"/data"}, Env: env, ClusterID: "sim", NodeID: n.id, Parallel: 1, Random: names,
+		Incarnation: n.incarnation})
 	if err != nil {
 		fail("broker %d does not start: %v", n.id, err)
 	}
 	n.logs, n.stepped, n.fetchedBy = logs, 0, map[ids.NodeID]int64{}
-	n.incarnation = ids.UUID{13: byte(n.id), 14: byte(n.life), 15: byte(n.life >> 8)}
-	copy(n.incarnation[:], extensions.GregorPrefix) // the controller waits only for the log ends of gregor's brokers
 	n.registered, n.open, n.fetching, n.hasExpired, n.hostIsDown = false, false, false, false, false
 	n.pausedUntil, n.waiting, n.held, n.onDeath = 0, nil, nil, nil
 	n.tasks = &tasks{n: n}

@@ -52,6 +52,8 @@ type faultKinds struct {
 	atJoins bool
 	// divergence means that the logs of the replicas often differ, and that all brokers may fail at such a moment.
 	divergence bool
+	// secondFaults means that a power cut of all brokers comes with a lost journal, or with brokers that stay away for long.
+	secondFaults bool
 	// writeBacks means that unsynced data reaches the disks from time to time.
 	writeBacks bool
 	// activeNodeFaults and slowActiveNode aim at the combined node of the active controller.
@@ -167,6 +169,8 @@ func flushedLogs(s *simulation, p *plan) {
 // onlyPowerLosesRecords replaces the faults that lose records on a disk by power cuts.
 func onlyPowerLosesRecords(p *plan) {
 	p.powerCuts = true
+	// A new controller waits only seconds for the intact replicas of a leader that shows no loss.
+	p.secondFaults = !p.byCount && !p.upgrade && !p.failovers && !p.outages && !p.combined && !p.blackouts && !p.divergence
 	p.badDisks, p.lostDisks, p.damage = false, false, false
 }
 

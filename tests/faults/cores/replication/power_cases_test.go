@@ -25,9 +25,6 @@ func (s *simulation) firstPartition() *image.Partition {
 
 func (s *simulation) inSync(n *node) bool { return slices.Contains(s.firstPartition().ISR, n.id) }
 
-// losePower ends a process and removes everything that it has not synced.
-func (n *node) losePower() { n.kill(n.disk.CrashClone(0, n.s.rnd)) }
-
 // shrinkToLeader removes the followers from the ISR, so that only the leader remains. One follower is
 // dead. The other follower is paused for the given time and stays eligible as leader.
 func (s *simulation) shrinkToLeader(ms int64) (leader, dead, eligible *node) {

@@ -69,7 +69,8 @@ func TestReplicationSurvivesFaults(t *testing.T) {
 		if testing.Verbose() { // the table would otherwise bury a failure
 			t.Logf("%9d %v", n, Fault(f))
 		}
-		if n == 0 && count >= enough {
+		needsSyncs := Fault(f) == LostJournal || Fault(f) == SyncedReplicaElected // see TestSyncedLogsSurviveFaults
+		if n == 0 && count >= enough && !needsSyncs {
 			t.Errorf("never happened: %v", Fault(f))
 		}
 	}
@@ -121,17 +122,24 @@ func TestSyncedLogsSurviveFaults(t *testing.T) {
 	if *seed != 0 {
 		from, to, log = *seed, *seed, func(s string) { t.Log(s) }
 	}
-	var next atomic.Uint64
+	var next, lostJournals, elections atomic.Uint64
 	next.Store(from - 1)
 	var workers sync.WaitGroup
 	for range runtime.GOMAXPROCS(0) {
 		workers.Go(func() {
 			for s := next.Add(1); s <= to && !(*first && t.Failed()); s = next.Add(1) {
-				if _, err := Run(Config{Seed: s, Flushed: true, Tiered: s%5 == 0, Log: log}); err != nil {
+				res, err := Run(Config{Seed: s, Flushed: true, Tiered: s%5 == 0, Log: log})
+				if err != nil {
 					t.Error(err)
 				}
+				lostJournals.Add(uint64(res.Faults[LostJournal]))
+				elections.Add(uint64(res.Faults[SyncedReplicaElected]))
 			}
 		})
 	}
 	workers.Wait()
+	t.Logf("%d journals were lost, and %d replicas were elected for their syncs", lostJournals.Load(), elections.Load())
+	if to-from+1 >= enough/2 && min(lostJournals.Load(), elections.Load()) == 0 {
+		t.Error("one of these never happened")
+	}
 }
