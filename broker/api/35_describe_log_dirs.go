@@ -57,6 +57,7 @@ func (h describeLogDirs) addDirs(req *kmsg.DescribeLogDirsRequest, resp *kmsg.De
 			out.ErrorCode = kerr.KafkaStorageError.Code
 		} else if withStrays {
 			extensions.StraysTag.Set(&out.UnknownTags, d.Strays)
+			extensions.JournalTag.Set(&out.UnknownTags, d.Journal)
 		}
 		if extensions.VolumeTag.In(&req.UnknownTags) {
 			extensions.VolumeTag.Set(&out.UnknownTags, extensions.VolumeInfo{ID: d.Volume, Freeing: d.Freeing})

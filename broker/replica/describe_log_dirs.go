@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/gregorbroker/gregor/broker/replica/disks"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/logdir"
 )
@@ -17,6 +18,7 @@ type LogDir struct {
 	Cordoned    bool
 	Total, Free int64 // bytes, -1 when unknown
 	Strays      logdir.Strays
+	Journal     extensions.JournalInfo
 	Partitions  []LogDirPartition
 }
 
@@ -51,7 +53,7 @@ func (m *Manager) LogDirs(wanted map[ids.TopicPartition]bool) []LogDir {
 			out = append(out, LogDir{Path: d.Path, Offline: true, Total: -1, Free: -1})
 			continue
 		}
-		out = append(out, m.describe(d.Dir, byID[d.ID()]))
+		out = append(out, m.describe(d, byID[d.ID()]))
 	}
 	return out
 }
@@ -100,11 +102,13 @@ type copyStatus struct {
 	behind ids.Offset
 }
 
-func (m *Manager) describe(d *logdir.Dir, parts []LogDirPartition) LogDir {
+func (m *Manager) describe(disk *disks.Disk, parts []LogDirPartition) LogDir {
+	d := disk.Dir
 	out := LogDir{Path: d.Path, Volume: d.VolumeID(), Freeing: m.opts.Logs.Retired.Freeing(d), Total: -1, Free: -1, Strays: d.Strays(), Partitions: parts}
 	if free, total, err := d.Space(); err == nil && total > 0 {
 		out.Free, out.Total = m.opts.Logs.Retired.Waiting.Usable(d, free, total), total
 	}
+	out.Journal = extensions.JournalInfo{CommitMs: disk.SyncStats().RecentCommit.Milliseconds(), Damage: d.JournalDamage()}
 	out.Cordoned = d.Cordoned() && m.Image().Features.MetadataVersion().SupportsCordonedDirs()
 	return out
 }

@@ -41,6 +41,7 @@ func Replicas(m *replica.Manager) Source {
 		p.Gauge("kafka.log", "LogManager", "OfflineLogDirectoryCount", float64(m.Disks().OfflineDirs()))
 		n.print(p)
 		p.Own("gregor_log_directories_full", "Log directories that have no space for the records of clients.", float64(m.Disks().FullDirs()))
+		syncs(p, m.Disks().All())
 		losses(p, m.Losses())
 		delays(p, m)
 		c := m.Replication()

@@ -17,7 +17,11 @@ import (
 	"github.com/gregorbroker/gregor/tools/human"
 )
 
-const maxNamedLosses = 5
+const (
+	maxNamedLosses = 5
+	// slowCommitMs is several times what a spinning disk or a cloud volume needs for a small synced write.
+	slowCommitMs = 100
+)
 
 // diskChecks are the checks of a broker's log directories.
 type diskChecks struct {
@@ -63,6 +67,7 @@ func (r diskChecks) run(ctx context.Context) {
 	for i, d := range resp.Dirs { // before the next response reuses the buffer
 		strays[i], _ = extensions.StraysTag.Get(&d.UnknownTags)
 		r.missingRecords(where, &d)
+		r.journal(&d)
 	}
 	for i, d := range resp.Dirs {
 		free := freeText(d.UsableBytes, d.TotalBytes)
@@ -83,6 +88,20 @@ func (r diskChecks) run(ctx context.Context) {
 			r.addAt(DiskNearlyFull, where,
 				fmt.Sprintf("the disk of its log directory %s is nearly full (%s)%s", d.Dir, free, content), fix)
 		}
+	}
+}
+
+// journal reports a slow or damaged journal. It adds no finding: the cluster works, and a known loss has its own.
+func (r diskChecks) journal(d *kmsg.DescribeLogDirsResponseDir) {
+	j, _ := extensions.JournalTag.Get(&d.UnknownTags)
+	where := fmt.Sprint("broker ", r.broker.broker)
+	if j.Damage != "" {
+		r.warn(where, "it has started after a crash with a damaged journal ("+j.Damage+"), so it may have lost the records of the last minute before that",
+			"Replicated topics have got them back from their other replicas. Write the last records of the others again. The broker's next restart ends this warning")
+	}
+	if j.CommitMs >= slowCommitMs {
+		r.warn(where, fmt.Sprintf("the disk of its log directory %s takes %d ms for a sync, which each write with acks=all waits for", d.Dir, j.CommitMs),
+			"Look for other programs that write to that disk, and for a limit of its IOPS or throughput")
 	}
 }
 
