@@ -17,6 +17,8 @@ const MaxFileBytes = 64 << 20
 // ErrNoRoom means that a frame was not written, because the journal or the disk is full. Its logs must sync themselves.
 var ErrNoRoom = errors.New("the journal has no room")
 
+var errShortened = errors.New("its file was shortened")
+
 var fileNames = [2]string{privatefile.JournalA, privatefile.JournalB}
 
 // Options are the arguments of New.
@@ -48,6 +50,7 @@ type Journal struct {
 	files  files
 	logs   [2]map[*partlog.Log]struct{} // those with entries in each file
 	failed error
+	lost   error // for the next Verify
 }
 
 // New returns a journal that has no room until Checkpoint has created its files.
@@ -113,14 +116,14 @@ func (j *Journal) Commit() error {
 	sealFrame(j.frame, w.lap, w.durableSize)
 	j.reserve(w.bytes)
 	clear(j.frame[len(j.frame):w.bytes])
-	if err = writeDurably(j.handles[w.file], j.frame[:w.bytes], w.position); err != nil {
+	if err = j.write(w, j.frame[:w.bytes]); err != nil {
 		size = 0
 	}
 	j.mu.Lock()
 	j.files.end(w, size)
 	j.closeIfStopped()
 	j.mu.Unlock()
-	if partlog.IsShortage(err) {
+	if partlog.IsShortage(err) || err == errShortened {
 		return fmt.Errorf("%w: %w", ErrNoRoom, err)
 	}
 	return j.fail(err)
@@ -159,6 +162,19 @@ func (j *Journal) requestCheckpoint() {
 	case j.Due <- struct{}{}:
 	default: // a value is pending already
 	}
+}
+
+// write checks the file's size first, because the write would hide a cut from Verify.
+func (j *Journal) write(w write, b []byte) error {
+	f := j.handles[w.file]
+	size, err := f.Size()
+	if err != nil {
+		return err
+	}
+	if !j.checkSize(w.file, size, w.durableSize) {
+		return errShortened
+	}
+	return writeDurably(f, b, w.position)
 }
 
 func writeDurably(f vfs.File, b []byte, position int64) error {

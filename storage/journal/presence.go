@@ -40,12 +40,16 @@ func (j *Journal) writeFiles() error {
 		if j.handles[i] = nil; old != nil {
 			_ = old.Close() // each write was synced
 		}
-		f, err := j.o.FS.OpenFile(j.path(i), os.O_RDWR|os.O_CREATE|os.O_TRUNC|vfs.Direct)
+		f, err := j.o.FS.OpenFile(j.path(i), os.O_RDWR|os.O_CREATE|vfs.Direct)
 		if err != nil {
 			return err
 		}
 		j.handles[i] = f
-		if err := writeHeader(f, uint64(i), blockBytes); err != nil {
+		err = deletion.Truncate(f, 0, deletion.Copied)
+		if err == nil {
+			err = writeHeader(f, uint64(i), blockBytes)
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -61,24 +65,34 @@ func (j *Journal) Verify() error {
 	j.mu.Lock()
 	before, isStopped := j.files, j.failed != nil
 	j.mu.Unlock()
-	if !before.exist || isStopped {
-		return nil
-	}
-	for i := range fileNames {
+	for i := 0; i < len(fileNames) && before.exist && !isStopped; i++ {
 		info, err := j.o.FS.Stat(j.path(i))
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			continue // a write meets the error of a disk too
-		}
-		j.mu.Lock()
-		isLost := info.Size < min(before.durableSize[i], j.files.durableSize[i]) // a checkpoint may have cut the file meanwhile
-		j.files.exist = j.files.exist && !isLost
-		j.mu.Unlock()
-		if isLost {
-			j.requestCheckpoint()
-			return fmt.Errorf("%s was removed or shortened", j.path(i))
+		if err == nil || errors.Is(err, fs.ErrNotExist) { // a write meets any other error too
+			j.checkSize(i, info.Size, before.durableSize[i])
 		}
 	}
-	return nil
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	lost := j.lost
+	j.lost = nil
+	return lost
+}
+
+// checkSize reports whether a file is whole, and otherwise requests its replacement. durableSize was read before the size.
+func (j *Journal) checkSize(file int, size, durableSize int64) bool {
+	if size >= durableSize {
+		return true
+	}
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if size >= j.files.durableSize[file] { // a checkpoint has cut the file meanwhile
+		return true
+	}
+	if j.files.exist {
+		j.files.exist, j.lost = false, fmt.Errorf("%s was removed or shortened", j.path(file))
+		j.requestCheckpoint()
+	}
+	return false
 }
 
 // readIncarnation returns zero for an invalid file. The bool reports whether the file exists.

@@ -62,6 +62,16 @@ func TestRunningJournalReplacesItsLostFiles(t *testing.T) {
 	}
 }
 
+func TestCommitDoesNotHideACut(t *testing.T) {
+	w := newWorldWithFrames(t)
+	w.must(shorten(2 * blockBytes)(w.mem))
+	if err := w.commit(strings.Repeat("x", 100_000)); !errors.Is(err, ErrNoRoom) || w.j.Verify() == nil {
+		t.Fatal("the cut is not noticed:", err)
+	}
+	w.checkpoint()
+	w.wantRestored()
+}
+
 func TestDamagedHeaderLosesNoFrame(t *testing.T) {
 	w := newWorldWithFrames(t)
 	disk := w.powerCut()

@@ -15,6 +15,8 @@ import (
 
 func TestStartBeforeAMountChangesNothing(t *testing.T) {
 	dir, mounted := t.TempDir(), filepath.Join(t.TempDir(), "target")
+	healthy := t.TempDir()
+	newNode(t, vfs.OS, dir, healthy).s.CloseUnclean()
 	n := newNode(t, vfs.OS, dir)
 	n.cfg.Sync, n.s.o.Env.Random = true, rand.Int64N
 	l := n.log(tp0, id1)
@@ -32,6 +34,9 @@ func TestStartBeforeAMountChangesNothing(t *testing.T) {
 	if _, err := Open(Options{FS: vfs.OS, Dirs: []string{dir}, Env: &partlog.Env{Clock: n.s.o.Env.Clock}}); !errors.Is(err, ErrOffline) {
 		t.Fatal(err)
 	}
+	s := n.open(dir, healthy)
+	s.dirs[0].Journal.Checkpoint(noPause)
+	s.CloseUnclean()
 	n.must(os.Rename(mounted+".away", mounted))
 	n.s = n.open(dir)
 	defer n.s.CloseUnclean()

@@ -196,18 +196,20 @@ func Open(o Options) (*Set, error) {
 			return nil, err
 		}
 		if err != nil {
+			d.Journal.Close() // its files may have records that are not replayed
 			s.FailDir(d, err)
-			continue
 		}
-		d.Journal.Checkpoint(func(time.Duration) bool { return true }) // creates its files
-	}
-	if len(s.OnlineDirs()) == 0 {
-		s.unlock()
-		return nil, fmt.Errorf("%w: %w", ErrOffline, s.firstFailure())
 	}
 	for _, d := range s.OnlineDirs() {
 		s.Retired.Waiting.reclaim(d, 0)
 		s.watchSpace(d)
+		if d.SpaceLevel() != partlog.SpaceForNone { // otherwise the metadata log may need the last blocks
+			d.Journal.Checkpoint(func(time.Duration) bool { return true }) // creates its files
+		}
+	}
+	if len(s.OnlineDirs()) == 0 {
+		s.unlock()
+		return nil, fmt.Errorf("%w: %w", ErrOffline, s.firstFailure())
 	}
 	s.findVanished()
 	s.opened = true
