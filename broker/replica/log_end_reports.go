@@ -40,7 +40,7 @@ func (m *Manager) LogEnds() (ends []extensions.LogEnd, all bool) {
 			all = false
 			return
 		}
-		if p.topic.settings().Log.Sync {
+		if log := p.log.Load(); log != nil && log.WasSynced() {
 			end.Survived = survived
 		}
 		ends = append(ends, end)

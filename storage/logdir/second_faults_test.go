@@ -10,6 +10,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/deletion"
 	"github.com/gregorbroker/gregor/storage/logdir/retired"
+	"github.com/gregorbroker/gregor/storage/partlog"
 	"github.com/gregorbroker/gregor/storage/privatefile"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
@@ -100,5 +101,49 @@ func TestMissingFolderIsNoProofOfADeletion(t *testing.T) {
 		if got := strayNames(t, disk); len(got) != c.strays {
 			t.Errorf("%s: the strays are %v", name, got)
 		}
+	}
+}
+
+// An operator may turn fsync on after a power cut.
+func TestOnlyALogThatHadFsyncCountsAsSynced(t *testing.T) {
+	for _, settings := range [][]bool{{}, {true}, {false}, {true, false}, {false, true}, {true, false, true}} {
+		mem := vfs.NewMem()
+		n := startSynced(t, mem)
+		l := n.log(tp0, id1)
+		for _, syncs := range settings {
+			cfg := n.cfg
+			cfg.Sync = syncs
+			l.SetConfig(&cfg)
+			for range 2 {
+				n.must(n.append(l))
+				if syncs {
+					n.must(makeDurable(n.dir("/d"), l))
+				}
+			}
+			n.s.Tick(n.now, n.hw)
+		}
+		want := len(settings) == 0 || settings[len(settings)-1]
+		for _, survival := range []float64{0, 1} {
+			if survival == 0 && len(settings) == 1 && !want {
+				continue // nothing shows that the log has existed
+			}
+			after := startSynced(t, mem.CrashClone(survival, rand.New(rand.NewPCG(0, 0)))).log(tp0, id1)
+			if after.WasSynced() != want || want && after.EndOffset() != l.EndOffset() {
+				t.Errorf("%v: synced %v, with %d of %d records", settings, after.WasSynced(), after.EndOffset(), l.EndOffset())
+			}
+		}
+	}
+}
+
+func TestStartLeavesTheLastBlocksOfAFullDisk(t *testing.T) {
+	mem := vfs.NewMem()
+	n := startSynced(t, mem)
+	n.must(n.s.Close(1, n.hw))
+	mem.SetCapacity(64 << 20)
+	free, _, _ := mem.Space("/d")
+	n.must(partlog.ReplaceFile(mem, "/other", make([]byte, free-3*vfs.BlockSize)))
+	startSynced(t, mem)
+	if free, _, _ = mem.Space("/d"); free < 3*vfs.BlockSize {
+		t.Errorf("%d bytes are left", free)
 	}
 }

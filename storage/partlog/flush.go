@@ -275,7 +275,7 @@ func (l *Log) Tick(now int64) error {
 			return err
 		}
 	}
-	filesErr := errors.Join(l.emptyTrash(now), l.updateList())
+	filesErr := errors.Join(l.emptyTrash(now), l.updateList(), l.dropToken())
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	savesIndexes := !l.used || l.skipSaves == 0

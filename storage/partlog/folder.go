@@ -24,6 +24,7 @@ type folder struct {
 	created, createdSynced atomic.Int32
 	exists                 bool
 	idKnown                bool   // partition.metadata holds the topic's id
+	wasSynced              bool   // see Log.WasSynced
 	refills                uint32 // the number of segments that Refill has installed
 }
 

@@ -54,7 +54,7 @@ func Open(o Options) (*Log, error) {
 	l.drawJitter()
 	names, err := o.FS.ReadDir(o.Dir)
 	if errors.Is(err, fs.ErrNotExist) {
-		l.onUse, l.dir.Owner = o.OnUse, &l.defects
+		l.onUse, l.dir.Owner, l.dir.wasSynced = o.OnUse, &l.defects, o.Config.Sync
 		return l, nil
 	}
 	if err == nil {
@@ -310,7 +310,7 @@ func (o *opening) sortNames(names []vfs.Entry) (logs []ids.Offset, err error) {
 			l.truncationUnsynced = true
 		case parseToken(e.Name) != 0 && o.Config.Sync:
 			// Otherwise the token is removed. An undelete relies on that: the journal may still have entries of the log.
-			l.token = parseToken(e.Name)
+			l.token, l.dir.wasSynced = parseToken(e.Name), true
 		case !ok:
 		case suffix == segment.LogSuffix:
 			logs = append(logs, base)

@@ -85,6 +85,42 @@ func (l *Log) replaceToken() error {
 	return nil
 }
 
+// WasSynced reports whether Config.Sync applied when the log was last written before Open, and applied at Open. A folder shows
+// that by its token.
+func (l *Log) WasSynced() bool { return l.dir.wasSynced }
+
+// dropToken durably removes the token of a log whose Config.Sync was turned off.
+func (l *Log) dropToken() error {
+	if l.Config().Sync {
+		return nil
+	}
+	l.mu.Lock()
+	hasToken := l.token != 0
+	l.mu.Unlock()
+	if !hasToken {
+		return nil
+	}
+	if err := l.syncBatches(true); err != nil { // the journal's entries apply only with the token
+		return err
+	}
+	l.wmu.Lock()
+	defer l.wmu.Unlock()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.usable() != nil || l.Config().Sync || l.truncationUnsynced {
+		return nil
+	}
+	dir := l.dir.Path
+	err := deletion.Remove(l.dir.FS, dir+"/"+l.token.fileName(), deletion.NoRecords)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	l.token = 0
+	l.mu.Unlock()
+	defer l.mu.Lock()
+	return l.dir.FS.SyncDir(dir)
+}
+
 // KeepAside durably writes batches that belong at a place of a segment to a stray folder, which it creates if necessary.
 func KeepAside(fsys vfs.FS, stray string, from Place, batches []byte) error {
 	err := fsys.MkdirAll(stray)
