@@ -91,7 +91,7 @@ func (h isrHistory) update(key partitionKey, was, is *image.Partition, minISR in
 		former, _ := was.DirectoryOf(id)
 		present, _ := is.DirectoryOf(id)
 		r := h.of(key, id)
-		if former != present || !keepsComplete(was, is, minISR) {
+		if former != present || couldCommit || !keepsComplete(was, is, minISR) {
 			r.completeIn = ids.UUID{}
 		}
 		switch hasLostDisk := !is.HasLeader() && former != present; {

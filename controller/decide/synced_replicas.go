@@ -5,7 +5,6 @@ import (
 
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/controller/records"
-	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -41,23 +40,29 @@ func (e *Env) noteCrashedReplica(s *SessionUpdate, key partitionKey, was, is *im
 
 // forgetClearedReplicas follows the decisions that clear the ELR, because they may let a smaller ISR commit records.
 func (e *Env) forgetClearedReplicas(d *Decision) {
-	topics := map[string]bool{} // "" stands for all
-	for _, v := range d.Records {
-		switch r := v.Record.(type) {
-		case *records.ClearELRRecord:
-			topics[r.TopicName] = true
-		case *records.FeatureLevelRecord:
-			topics[""] = true
+	history := e.Sessions.isrs
+	forget := func(key partitionKey) {
+		for i := range history[key] {
+			history[key][i].completeIn = ids.UUID{}
 		}
 	}
-	if len(topics) == 0 {
-		return
-	}
-	for key, replicas := range e.Sessions.isrs {
-		if t := e.Image.Topics.ByID(key.topic); t == nil || topics[""] || topics[t.Name] {
-			for i := range replicas {
-				replicas[i].completeIn = ids.UUID{}
+	forgetsAll := false
+	for _, v := range d.Records {
+		switch r := v.Record.(type) {
+		case *records.FeatureLevelRecord:
+			forgetsAll = true
+		case *records.ClearELRRecord:
+			forgetsAll = forgetsAll || r.TopicName == ""
+			if t := e.Image.Topics.ByName(r.TopicName); t != nil {
+				for i := range t.Partitions {
+					forget(partitionKey{t.ID, int32(i)})
+				}
 			}
+		}
+	}
+	if forgetsAll {
+		for key := range history {
+			forget(key)
 		}
 	}
 }
@@ -84,8 +89,8 @@ func (c *change) syncedLeader() ids.NodeID {
 		return ids.NoNode
 	}
 	c.awaited = slices.DeleteFunc(slices.Clone(c.replicas), func(id ids.NodeID) bool { return !c.awaits(id) })
-	wait := min(c.env.Config.Long(prop.GregorUncleanRecoveryTimeoutMs), formerReplicaWaitMs)
-	if !c.available(synced) || len(c.awaited) > 0 && c.env.Sessions.heardFor(synced, c.env.Now) < wait {
+	hasWaited := len(c.awaited) == 0 || c.env.Sessions.heardFor(synced, c.env.Now) >= formerReplicaWaitMs
+	if !c.available(synced) || !hasWaited {
 		return ids.NoNode
 	}
 	leader := c.longestLog(c.replicas)

@@ -127,3 +127,13 @@ func TestSyncedReplicaIsForgottenWhenRecordsCanBeCommitted(t *testing.T) {
 		c.leaderAfter(day, ids.NoNode)
 	})
 }
+
+func TestSyncedReplicaIsForgottenWhenItsLeaderCanCommitAlone(t *testing.T) {
+	eachPowerCut(t, []ids.NodeID{4, 3}, func(c crashedCluster) {
+		previous := c.survives(3, 9)
+		c.setMinISR("1")
+		c.fence(2)
+		c.reportSurvived(3, 9, previous)
+		c.leaderAfter(day, ids.NoNode)
+	})
+}

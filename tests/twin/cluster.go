@@ -20,8 +20,9 @@ type Cluster struct{ nodes node.Cluster }
 var clusterSettings = map[string]string{
 	"broker.session.timeout.ms": "30000", "broker.heartbeat.interval.ms": "300",
 	"auto.leader.rebalance.enable": "false", "default.replication.factor": "3",
-	"min.insync.replicas":                "1", // Kafka's default, which gregor raises for topics with three replicas
-	"gregor.unclean.recovery.timeout.ms": "0", // like Kafka, gregor then elects a crashed leader without waiting for the other replicas
+	"min.insync.replicas":                "1",     // Kafka's default, which gregor raises for topics with three replicas
+	"gregor.fsync.enable":                "false", // like Kafka, gregor then knows no crashed replica to be complete
+	"gregor.unclean.recovery.timeout.ms": "0",     // like Kafka, gregor then elects a crashed leader without waiting for the other replicas
 }
 
 // StartCluster formats and starts three nodes.
