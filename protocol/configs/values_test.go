@@ -42,7 +42,7 @@ func TestValuesAndFamilies(t *testing.T) {
 		t.Error("values")
 	}
 	topic := ResolveDefaults(Topic, v).Props()
-	if topic["retention.ms"] != "7200000" || topic["segment.ms"] != "5" || len(topic) != 48 || topic["min.cleanable.dirty.ratio"] != "0.5" {
+	if topic["retention.ms"] != "7200000" || topic["segment.ms"] != "5" || len(topic) != 49 || topic["min.cleanable.dirty.ratio"] != "0.5" {
 		t.Errorf("topic defaults %v", topic)
 	}
 	if flush := ResolveDefaults(Topic, resolve(t, "log.flush.scheduler.interval.ms", "7")); flush.Long(prop.FlushMs) != 7 {
