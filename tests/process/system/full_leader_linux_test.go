@@ -55,6 +55,8 @@ func TestFullDiskGivesUpLeadership(t *testing.T) {
 		w.Put(2, topic, 0, 10)
 	}
 	leaveFree(t, disks[1], 512<<10)
+	// The broker may read the free space while the filler grows, and then still copies records for a second.
+	rig.Until(t, "the full disk", func() bool { return strings.Contains(w.Brokers[1].Output(), "is full and refuses all records") })
 	w.AwaitISR(2, "led", 0, 2, 3)
 	w.AwaitISR(2, "led", 1, 2, 3)
 	w.Put(2, "led", 0, 10)
