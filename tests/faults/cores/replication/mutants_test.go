@@ -167,7 +167,10 @@ var durabilityMutants = []mutant.Mutant{
 	{Name: "a crashed replica stays complete while others commit", Edits: []mutant.Edit{{
 		File: "controller/decide/synced_replicas.go",
 		Old:  "	return len(is.ISR) < min(",
-		New:  "	return MUTANT || len(is.ISR) < min("}}},
+		New:  "	return MUTANT || len(is.ISR) < min("}, {
+		File: "controller/decide/isr_history.go",
+		Old:  "|| couldCommit || !keeps",
+		New:  "|| couldCommit && !MUTANT || !keeps"}}},
 	{Name: "a checkpoint of the journal syncs no segment", Edits: []mutant.Edit{{
 		File: "storage/journal/checkpoint.go",
 		Old:  "	for len(logs) > 0 &&",
