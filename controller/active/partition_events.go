@@ -79,7 +79,7 @@ func (c *core) observePartition(d *decide.Decision, t *image.Topic, p image.Part
 		c.events.recovered.add(tp, is.Leader)
 	case isUncleanElection(was, is):
 		c.events.unclean.add(tp, is.Leader)
-	case len(was.LastKnownELR) > 0 && is.HasLeader() && !was.IsEligible(is.Leader):
+	case electsCrashedReplica(was, is):
 		c.events.synced.add(tp, is.Leader)
 	case left == ids.NoNode || byLeader && !lostLeader:
 		lost := func(id ids.NodeID) bool { return is.Has(id) && !is.IsEligible(id) && !slices.Contains(is.ISR, id) }
@@ -115,8 +115,12 @@ func isUncleanElection(was, is *image.Partition) bool {
 	if len(was.ISR)+len(was.ELR)+len(was.LastKnownELR) == 0 && !is.Recovering { // the first leader of an undeleted topic
 		return false
 	}
-	wasComplete := was.IsEligible(is.Leader) || was.HasLeader() && slices.Contains(was.ISR, is.Leader)
-	return is.HasLeader() && is.Leader != was.Leader && is.Recovering && !wasComplete
+	return is.HasLeader() && is.Leader != was.Leader && is.Recovering && !was.IsComplete(is.Leader)
+}
+
+// electsCrashedReplica reports whether a partition that has lost its leader gets one from outside the ELR.
+func electsCrashedReplica(was, is *image.Partition) bool {
+	return len(was.LastKnownELR) > 0 && is.HasLeader() && !was.IsEligible(is.Leader)
 }
 
 // logEvents writes one line for each kind of event since the previous call.

@@ -193,7 +193,8 @@ func (c *change) applyElection(r *records.PartitionChangeRecord) {
 		return
 	}
 	r.Leader = leader
-	if isClean := leader != ids.NoNode && !lossy; isClean && len(c.isr) == 0 || slices.Contains(c.elr, leader) {
+	isCleanWithoutISR := leader != ids.NoNode && !lossy && len(c.isr) == 0
+	if isCleanWithoutISR || slices.Contains(c.elr, leader) {
 		c.isr = []ids.NodeID{leader}
 		c.elr = without(c.elr, leader)
 	}

@@ -15,15 +15,10 @@ import (
 // The replica does not stay in the ELR, because a disk may ignore syncs, or be a snapshot. So the logs that are present are still
 // compared. A new active controller has forgotten these replicas, and waits as unclean_recovery.go says.
 
-// isComplete reports whether the metadata shows that a replica has all committed records.
-func isComplete(p *image.Partition, id ids.NodeID) bool {
-	return p.IsEligible(id) || p.HasLeader() && slices.Contains(p.ISR, id)
-}
-
 // keepsComplete reports whether a replica outside the ISR stays complete in a change: no record can be committed afterwards, and
 // a new leader has all that were.
 func keepsComplete(was, is *image.Partition, minISR int) bool {
-	return len(is.ISR) < min(minISR, len(is.Replicas)) && (!is.HasLeader() || isComplete(was, is.Leader))
+	return len(is.ISR) < min(minISR, len(is.Replicas)) && (!is.HasLeader() || was.IsComplete(is.Leader))
 }
 
 // noteCrashedReplica remembers a replica that the registration of a new process has removed from the ISR or the ELR.
@@ -33,7 +28,7 @@ func (e *Env) noteCrashedReplica(s *SessionUpdate, key partitionKey, was, is *im
 	}
 	former, replicas := e.Sessions.brokers[s.Broker], e.Sessions.isrs[key]
 	i := slices.IndexFunc(replicas, func(r replicaHistory) bool { return r.broker == s.Broker })
-	if former != nil && i >= 0 && isComplete(was, s.Broker) && !isComplete(is, s.Broker) {
+	if former != nil && i >= 0 && was.IsComplete(s.Broker) && !is.IsComplete(s.Broker) {
 		replicas[i].completeIn = former.incarnation
 	}
 }

@@ -38,6 +38,11 @@ func (p *Partition) IsEligible(broker ids.NodeID) bool {
 	return slices.Contains(p.ELR, broker) || !p.HasLeader() && !p.Recovering && slices.Contains(p.ISR, broker)
 }
 
+// IsComplete reports whether the metadata shows that a replica has all committed records.
+func (p *Partition) IsComplete(broker ids.NodeID) bool {
+	return p.IsEligible(broker) || p.HasLeader() && slices.Contains(p.ISR, broker)
+}
+
 // IsElectable reports whether an election may rely on a replica's log: it is in the ISR, the ELR or the last known ELR.
 // Unlike an eligible replica, it may have lost records in a crash.
 func (p *Partition) IsElectable(broker ids.NodeID) bool {
