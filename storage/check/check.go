@@ -25,7 +25,6 @@ import (
 	"io"
 	"io/fs"
 	"path/filepath"
-	"slices"
 	"strconv"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -156,8 +155,7 @@ func (c *checker) dir(dir string) error {
 		return err
 	}
 	defer lock.Close()
-	isClean := slices.ContainsFunc(names, func(e vfs.Entry) bool { return e.Name == logdir.CleanFile })
-	if err := c.journal(dir, isClean); err != nil {
+	if err := c.journal(dir); err != nil {
 		return err
 	}
 	f := c.ownFiles(dir, names)
@@ -171,15 +169,13 @@ func (c *checker) dir(dir string) error {
 }
 
 // journal reports what a crash has left in the journal. The other checks see the segments with its records.
-func (c *checker) journal(dir string, isClean bool) error {
+func (c *checker) journal(dir string) error {
 	pending, err := c.view.Pending(dir)
 	if err != nil {
 		return err
 	}
 	for _, damage := range pending.Damage {
-		if !isClean { // otherwise an earlier release has replayed and removed the journal
-			c.find(dir, -1, "%v: the latest records of some partitions may be lost, unless other replicas have them", damage)
-		}
+		c.find(dir, -1, "%v: the latest records of some partitions may be lost, unless other replicas have them", damage)
 	}
 	if pending.Bytes > 0 {
 		c.repairable(dir, -1, "the journal has %d bytes of records that are not yet in their segments: start gregor "+
