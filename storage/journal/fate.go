@@ -18,11 +18,11 @@ const (
 	obsolete entryFate = iota // the segment was synced, or removed on purpose
 	applies                   // the segment may lack the entries
 	foreign                   // another server has opened the log, and may have written other records
-	homeless                  // the log's folder is missing or has no segment; only the owner knows whether that is a loss
+	noFolder                  // the log's folder is missing or has no segment; only the owner knows whether that is a loss
 )
 
-// key identifies the segment and the token of an entry.
-func (e *Entry) key() partlog.Place {
+// Key identifies the segment and the token of an entry.
+func (e *Entry) Key() partlog.Place {
 	key := e.Place
 	key.Position = 0
 	return key
@@ -43,7 +43,7 @@ func (e *Entry) fate(fsys vfs.FS, dir string) (entryFate, error) {
 	token, segments := partlog.Inventory(names)
 	switch {
 	case token == 0 && len(segments) == 0:
-		return homeless, nil
+		return noFolder, nil
 	case !slices.Contains(segments, e.Segment):
 		return obsolete, nil
 	case token == e.Token && slices.Max(segments) == e.Segment:

@@ -18,7 +18,7 @@ type files struct {
 	exist       bool
 	used        [2]int64 // by the header and the frames of the file's latest lap
 	size        [2]int64 // the bytes after `used` are zeros, or left by the lap before
-	durableSize [2]int64 // it is below `size` during a write, and after one that has failed
+	durableSize [2]int64 // less than `size` during a write, and after a failed write
 	writing     [2]bool
 }
 

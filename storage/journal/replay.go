@@ -41,7 +41,7 @@ type Recovery struct {
 // replay is the state of one call of Replay.
 type replay struct {
 	ReplayOptions
-	fates       map[partlog.Place]entryFate // by Entry.key
+	fates       map[partlog.Place]entryFate // by Entry.Key
 	applied     []Entry                     // one for each segment that is written, without its data
 	hasSetAside bool
 }
@@ -84,11 +84,11 @@ func (r *replay) replayChunk(segments [][]Entry) error {
 
 // findFate stores the fate of an entry's segment, unless it is known.
 func (r *replay) findFate(e *Entry) error {
-	if _, isKnown := r.fates[e.key()]; isKnown {
+	if _, isKnown := r.fates[e.Key()]; isKnown {
 		return nil
 	}
 	fate, err := e.fate(r.FS, r.Dir)
-	if fate == homeless {
+	if fate == noFolder {
 		var isLost bool
 		if isLost, err = r.IsLost(e.TP, e.TopicID); !isLost {
 			fate = obsolete
@@ -97,17 +97,17 @@ func (r *replay) findFate(e *Entry) error {
 	if fate == applies {
 		r.applied = append(r.applied, Entry{Place: e.Place})
 	}
-	r.fates[e.key()] = fate
+	r.fates[e.Key()] = fate
 	return err
 }
 
 // replaySegment writes the entries of one segment, without a sync. It returns those that must be set aside.
 func (r *replay) replaySegment(entries []Entry) ([]Entry, error) {
-	fate := r.fates[entries[0].key()]
+	fate := r.fates[entries[0].Key()]
 	switch fate {
 	case obsolete:
 		return nil, nil
-	case homeless:
+	case noFolder:
 		return joined(entries), nil
 	}
 	f, err := r.FS.OpenFile(entries[0].path(r.Dir), os.O_RDWR)

@@ -21,8 +21,8 @@
 //     is complete in both.
 //   - Two partitions never have the same folder, also if the disk ignores case (foldernames.go).
 //   - A directory with an I/O error is offline until the process ends; the others are
-//     not affected. A lack of space or file descriptors does not take a directory
-//     offline.
+//     not affected. A lack of space or file descriptors takes a directory offline
+//     only if it has stopped a log (errors.go).
 //   - The checkpoint entries of a deleted partition never apply to a new one with its name, also after a full disk.
 //   - The cost of periodic work depends on the logs in use, not on the number of all logs.
 //

@@ -70,16 +70,16 @@ func (s *Set) watchSpace(d *Dir) {
 	d.space.NearlyFull.Store(IsNearlyFull(free, total))
 	d.space.SetBytesLeft(free-reserve, free-reserve/2)
 	was := d.space.SetLevel(level)
-	if was == level || s.o.Env.Warn == nil {
+	if was == level {
 		return
 	}
 	cause := fmt.Errorf("%s: %d of %d bytes are free", d.Path, free, total)
 	switch level {
 	case partlog.SpaceForAll:
-		s.o.Env.Warn(ids.TopicPartition{}, "a log directory has free space again and accepts records", cause)
+		s.warn(ids.TopicPartition{}, "a log directory has free space again and accepts records", cause)
 	case partlog.SpaceForInternal:
-		s.o.Env.Warn(ids.TopicPartition{}, "a log directory is nearly full and refuses records of clients: delete topics or records, lower retention, or add space", cause)
+		s.warn(ids.TopicPartition{}, "a log directory is nearly full and refuses records of clients: delete topics or records, lower retention, or add space", cause)
 	case partlog.SpaceForNone:
-		s.o.Env.Warn(ids.TopicPartition{}, "a log directory is full and refuses all records: delete topics or records, lower retention, or add space", cause)
+		s.warn(ids.TopicPartition{}, "a log directory is full and refuses all records: delete topics or records, lower retention, or add space", cause)
 	}
 }

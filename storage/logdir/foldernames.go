@@ -123,10 +123,8 @@ func (n *FolderNames) restoreOwner(d *Dir, tp ids.TopicPartition, id ids.TopicID
 	if err := partlog.ReplaceFile(d.fs, folder+"/"+partlog.MetadataFile, partlog.EncodeMetadata(id)); err != nil {
 		return n.s.openError(tp, d, err)
 	}
-	if n.s.o.Env.Warn != nil {
-		n.s.o.Env.Warn(tp, "a topic whose name differs only in case has written to this log: check its records",
-			errors.New(folder))
-	}
+	n.s.warn(tp, "a topic whose name differs only in case has written to this log: check its records",
+		errors.New(folder))
 	return nil
 }
 
@@ -134,8 +132,8 @@ func (n *FolderNames) restoreOwner(d *Dir, tp ids.TopicPartition, id ids.TopicID
 func (n *FolderNames) noteRefusal(tp ids.TopicPartition, err error) {
 	if !errors.Is(err, partlog.ErrFolderRefused) {
 		n.refused.Delete(tp)
-	} else if _, known := n.refused.LoadOrStore(tp, nil); !known && n.s.o.Env.Warn != nil {
-		n.s.o.Env.Warn(tp, "a partition is not served: delete its topic, and choose another name", err)
+	} else if _, known := n.refused.LoadOrStore(tp, nil); !known {
+		n.s.warn(tp, "a partition is not served: delete its topic, and choose another name", err)
 	}
 }
 

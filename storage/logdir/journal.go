@@ -32,8 +32,8 @@ func (s *Set) replayJournal(d *Dir, names []vfs.Entry, watermarks Offsets) (err 
 			return !exists[ids.TopicIDPartition{Topic: id, Partition: tp.Partition}], err
 		},
 		SetAside: func(entries []journal.Entry) error {
-			key := entries[0].Place
-			if key.Position = 0; strays[key] == "" {
+			key := entries[0].Key()
+			if strays[key] == "" {
 				strays[key] = d.newPath(key.TP, retired.StraySuffix)
 				d.retired.strays.add(strays[key])
 				s.warn(key.TP, "records of the journal were set aside, because the journal is damaged, the partition's directory "+
@@ -57,12 +57,6 @@ func (s *Set) replayJournal(d *Dir, names []vfs.Entry, watermarks Offsets) (err 
 			"missing on this broker: check the disk, and write them again unless other replicas have them", damage)
 	}
 	return err
-}
-
-func (s *Set) warn(tp ids.TopicPartition, msg string, err error) {
-	if s.o.Env.Warn != nil {
-		s.o.Env.Warn(tp, msg, err)
-	}
 }
 
 // identifyFolders returns the replicas that have a folder under any name.

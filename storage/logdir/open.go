@@ -327,6 +327,12 @@ func (s *Set) readCheckpoint(d *Dir, name string) Offsets {
 	return Offsets{}
 }
 
+func (s *Set) warn(tp ids.TopicPartition, msg string, err error) {
+	if s.o.Env.Warn != nil {
+		s.o.Env.Warn(tp, msg, err)
+	}
+}
+
 // checkLinks returns an error if the folder of a partition is a link to a disk that is not mounted. The partition must
 // count neither as empty nor as deleted.
 func (d *Dir) checkLinks(names []vfs.Entry) error {

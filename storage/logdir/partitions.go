@@ -136,7 +136,8 @@ func (s *Set) openIn(d *Dir, tp ids.TopicPartition, path string, id, onDisk ids.
 	o.HighWatermark = s.watermark[tp]
 	s.mu.Unlock()
 	isCopy := path != d.Path+"/"+tp.String()
-	if d.recovered.WasOpen && c != nil && c.Sync && !isCopy {
+	hasFsync := c != nil && c.Sync
+	if d.recovered.WasOpen && hasFsync && !isCopy {
 		o.SyncedEnd = o.HighWatermark // see encodeLines
 	}
 	if !lies && old != nil && old.Err() == nil {
@@ -151,7 +152,7 @@ func (s *Set) openIn(d *Dir, tp ids.TopicPartition, path string, id, onDisk ids.
 		}
 	}
 	var err error
-	if lies && !d.clean && c != nil && c.Sync {
+	if lies && !d.clean && hasFsync {
 		if o.Synced, err = d.isSynced(path); err != nil {
 			return nil, s.openError(tp, d, err)
 		}

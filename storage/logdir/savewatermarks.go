@@ -108,7 +108,7 @@ func encodeLines(lines []watermarkLine, hw HighWatermarks) []byte {
 		}
 		off, ok := hw(l.tp)
 		if durable, isDue := l.log.SyncDue(); isDue {
-			off = min(off, durable) // a follower that catches up has not synced; after a power cut, it has lost nothing
+			off = min(off, durable) // otherwise a power cut of a follower that catches up would look like a loss
 		}
 		if ok && off != l.offset {
 			l.offset, l.unsaved = off, true

@@ -163,8 +163,8 @@ func (s *Set) report(tp ids.TopicPartition, d *Dir, err error) {
 		reported = &s.damageReported
 	}
 	now, last := s.o.Env.Clock(), reported.Load()
-	if max(now-last, last-now) >= repeatReportMs && reported.CompareAndSwap(last, now) && s.o.Env.Warn != nil {
-		s.o.Env.Warn(tp, "periodic work on the log failed", err)
+	if max(now-last, last-now) >= repeatReportMs && reported.CompareAndSwap(last, now) {
+		s.warn(tp, "periodic work on the log failed", err)
 	}
 }
 
@@ -219,8 +219,8 @@ func (s *Set) recoverUnopened() {
 			d.dirty.Store(true)
 		}
 		postponed := errors.Is(err, ErrKeptClosed) || errors.Is(err, partlog.ErrPolicyNeeded)
-		if s.o.Env.Warn != nil && !postponed {
-			s.o.Env.Warn(rest[i], "cannot recover the log", err)
+		if !postponed {
+			s.warn(rest[i], "cannot recover the log", err)
 		}
 	})
 	parallel.For(s.o.Parallel, len(copies), func(i int) {

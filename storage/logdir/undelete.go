@@ -75,8 +75,8 @@ func (w *Waiting) examine(l *waitingLog, change func(*partlog.Log) error) error 
 	}
 	if err == nil {
 		l.examined = c
-	} else if w.s.o.Env.Warn != nil {
-		w.s.o.Env.Warn(tp, "cannot use the log of a deleted topic", err)
+	} else {
+		w.s.warn(tp, "cannot use the log of a deleted topic", err)
 	}
 	return err
 }

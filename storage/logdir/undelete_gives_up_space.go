@@ -59,8 +59,8 @@ func (w *Waiting) reclaim(d *Dir, bytes int) bool {
 			break
 		}
 		removed := w.removeEarly(l)
-		if removed && first && w.s.o.Env.Warn != nil {
-			w.s.o.Env.Warn(ids.TopicPartition{},
+		if removed && first {
+			w.s.warn(ids.TopicPartition{},
 				"the replicas of a deleted topic are removed early, because the disk needs the space", errors.New(l.path))
 		}
 	}

@@ -246,9 +246,7 @@ func (w *Waiting) makeStray(l *waitingLog) error {
 		return err
 	}
 	d.retired.strays.add(stray)
-	if w.s.o.Env.Warn != nil {
-		w.s.o.Env.Warn(ids.TopicPartition{}, "the replica of a deleted topic is kept as a stray, because the metadata may have lost its deletion",
-			errors.New(stray))
-	}
+	w.s.warn(ids.TopicPartition{}, "the replica of a deleted topic is kept as a stray, because the metadata may have lost its deletion",
+		errors.New(stray))
 	return d.fs.SyncDir(d.Path)
 }

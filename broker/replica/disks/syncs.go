@@ -99,8 +99,8 @@ func (d *Disk) commit() {
 	if q.committing = len(q.waiting) > 0; q.committing {
 		d.workers.Schedule(d.commit)
 	}
+	d.startCheckpointsLocked()
 	q.mu.Unlock()
-	d.startCheckpoints()
 	for _, r := range durable {
 		r.Done(nil)
 	}
@@ -161,11 +161,15 @@ func (d *Disk) finish(added []journaledRequest, err error) {
 	}
 }
 
-// startCheckpoints does nothing if they run already, or if the journal needs none.
+// startCheckpoints does nothing if the checkpoints run already, or if the journal needs none.
 func (d *Disk) startCheckpoints() {
+	d.syncs.mu.Lock()
+	defer d.syncs.mu.Unlock()
+	d.startCheckpointsLocked()
+}
+
+func (d *Disk) startCheckpointsLocked() {
 	q := &d.syncs
-	q.mu.Lock()
-	defer q.mu.Unlock()
 	if !q.checkpointing && !d.Journal.IsEmpty() {
 		q.checkpointing = true
 		d.workers.Schedule(d.checkpoint)
