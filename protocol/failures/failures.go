@@ -306,5 +306,7 @@ func (s *State) Clone() State {
 // IsZero reports whether the state says nothing.
 func (s *State) IsZero() bool {
 	lists := len(s.Dropped) + len(s.Returned) + len(s.Deleted) + len(s.Sent) + len(s.Rewritten) + len(s.FormerIDs)
-	return lists == 0 && s.Forgotten.Jobs == 0 && s.Redrive == 0 && s.Waiting == Waiting{} && s.Copies == nil
+	countsJobs := s.Forgotten.Jobs != 0 || s.Waiting != Waiting{}
+	hasRedrive := s.Redrive != 0 || s.Copies != nil
+	return lists == 0 && !countsJobs && !hasRedrive
 }

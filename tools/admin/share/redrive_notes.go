@@ -76,7 +76,7 @@ func (r *redrive) loadNotes(ctx context.Context, all bool) error {
 		_, err := r.logs.topic(own).Describe(ctx)
 		switch {
 		case errors.Is(err, kerr.UnknownTopicOrPartition), errors.Is(err, kerr.InvalidTopicException):
-		case errors.Is(err, kerr.TopicAuthorizationFailed): // a broker does not tell whether the topic exists
+		case errors.Is(err, kerr.TopicAuthorizationFailed): // a broker returns this error also for a topic that does not exist
 			r.hiddenNotes = fmt.Errorf("earlier redrives may have noted it in %s: %w", own, err)
 		default:
 			if err := r.readNotes(ctx, own); err != nil {
@@ -127,9 +127,12 @@ func (r *redrive) readNotes(ctx context.Context, name string) error {
 // dead-letter topic, it also ignores the bitmaps for other ids.
 func (s *sentLetters) apply(r *kgo.Record, letters []logRange, isOwn bool) error {
 	kind, rest, _ := strings.Cut(string(r.Key), " ")
-	block, isOfGroup := strings.CutPrefix(rest, s.group+"\n")
+	block, hasPrefix := strings.CutPrefix(rest, s.group+"\n")
 	isBitmap := len(kind) == len(s.topicID)
-	if !isOfGroup || strings.Contains(block, "\n") || (!isBitmap && kind != receiptsKey) || (isBitmap && !isOwn && kind != s.topicID) {
+	isOfOtherGroup := !hasPrefix || strings.Contains(block, "\n")
+	isOfUnknownKind := !isBitmap && kind != receiptsKey
+	isOfOtherTopic := isBitmap && !isOwn && kind != s.topicID
+	if isOfOtherGroup || isOfUnknownKind || isOfOtherTopic {
 		return nil
 	}
 	var id blockID
